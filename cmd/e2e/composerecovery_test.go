@@ -282,7 +282,8 @@ func TestComposeUnservedPort(t *testing.T) {
 		return
 	}
 	file := p.with(`services: {web: {BASE, command: sleep 999, scale: 2, ports: ["8102:80"]}}`)
-	p.fails("needs port 8102 of its host, but the cluster has 1 active host", "apply", strings.TrimPrefix(file, "--compose="))
+	p.fails("needs port 8102 of its host, but the cluster has 1 active host", "apply", file)
+	file = p.with(`services: {web: {image: %q, command: sleep 999, scale: 2, ports: ["8102:80"], labels: {HAPROXY_GROUP: external}}}`, p.image)
 	p.succeeds("warning: app /shop/web: its published port 8102 is closed.*HAPROXY_GROUP=external", "apply", "--detach", file)
 	p.succeeds("its published port 8102 is closed", "why", "/shop/web")
 }

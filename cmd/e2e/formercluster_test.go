@@ -134,7 +134,7 @@ func TestTroubleCutOffByFailover(t *testing.T) {
 	n := night{t, []string{"MESOS_MASTER=" + e.zk}}
 	for _, state := range []string{"", "unreachable"} {
 		eventually(t, "both are named", func() error {
-			listed, report := n.troupe("agents").stdout, n.troupe("trouble", "--json").stdout
+			listed, report := n.troupe("agents").stdout, n.troupe("trouble", "--output=json").stdout
 			if !strings.Contains(listed, state) || !strings.Contains(report, "agent attic runs Mesos and can't follow a failover") ||
 				!strings.Contains(report, "framework spark uses libmesos and can't follow a failover") {
 				return errors.New(listed + report)

@@ -57,7 +57,7 @@ func (n night) tellsAfter(earlier string, words ...string) {
 				before = err.Error()
 			}
 		}()
-		answer := n.troupe("trouble", "--json")
+		answer := n.troupe("trouble", "--output=json")
 		var found struct{ Troubles []struct{ Text, Next string } }
 		if err := json.Unmarshal([]byte(answer.stdout), &found); err != nil {
 			return fmt.Errorf("%w: %v", err, answer)

@@ -66,7 +66,7 @@ func TestContextThroughSSH(t *testing.T) {
 	settings := []string{"context", "set", "prod", "--ssl_ca_file=" + ca, "--ssh=wrong,right", "--master=" + master.address}
 	expect(0, "", settings...)
 	expect(4, "wrong: shop@127.0.0.1: Permission denied (publickey", "access", "whoami")
-	expect(4, "right: the host needs Troupe 0.3.0 or later", "access", "whoami")
+	expect(4, "right: the host needs Troupe 0.4.0 or later", "access", "whoami")
 
 	program, err := os.ReadFile(binary) // The user shop can't enter its folder.
 	if err != nil {

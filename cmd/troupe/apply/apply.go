@@ -41,6 +41,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err != nil {
 		return err
 	}
+	if err := p.checkRevocable(of(storedSecret)); err != nil {
+		return err
+	}
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}

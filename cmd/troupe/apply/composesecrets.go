@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -17,8 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// This file plans and stores the secrets of a Compose project, and restores them after a failure. In an upgraded cluster,
-// changed values belong to a revision instead; see revision.go.
+// This file plans and stores the secrets of a Compose project. Changed values belong to its revision, if it has one; see revision.go.
 
 func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
 	if err := errors.Join(p.project.UnreadableSecrets...); err != nil || len(p.project.SecretValues) == 0 {
@@ -136,7 +134,7 @@ func (d definition) secretNames() (names []string) {
 	return names
 }
 
-// replacedSecrets returns the secrets whose previous values this command has replaced.
+// replacedSecrets returns the secrets whose previous values this command replaces.
 func replacedSecrets(stored []change) (names []string) {
 	for _, one := range stored {
 		if one.newValue && one.Action == modify {
@@ -146,12 +144,14 @@ func replacedSecrets(stored []change) (names []string) {
 	return names
 }
 
-// revocableSecrets returns the secrets that a rollback restores. They include the secrets that an earlier, failed command has stored.
-func (p planner) revocableSecrets(stored []change) []string {
-	if p.project == nil {
+// checkRevocable refuses --rollback if secrets are replaced outside of a revision, because only a revision keeps their previous values.
+func (p planner) checkRevocable(stored []change) error {
+	names := replacedSecrets(stored)
+	if names == nil || !p.marathon.RollsBack() {
 		return nil
 	}
-	return distinct(append(replacedSecrets(stored), p.project.rejected...))
+	return cli.Refused(fmt.Errorf("--rollback can't restore the secret %s, because the group %s can't have a revision; "+
+		"omit --rollback, or change the secret first: troupe secret set %[1]s", names[0], p.project.Group))
 }
 
 // withStoredSecrets extends the error of a deployment that hasn't begun. It names the secrets of these services that already have their new
@@ -168,63 +168,6 @@ func withStoredSecrets(failure error, services, stored []change) error {
 			"troupe secret rollback %[2]s", failure, name)
 	}
 	return failure
-}
-
-// revokedSecrets restores the previous values of secrets during a rollback. Marathon can't do this, so the command has to.
-type revokedSecrets struct {
-	planner
-	// holders contains the apps that had tasks with the withdrawn value, by the name of the secret.
-	holders map[string][]string
-}
-
-// restore returns secrets to their previous values, and describes the result.
-func (r revokedSecrets) restore(ctx context.Context, names []string) (string, error) {
-	leader, err := r.leader(ctx)
-	if err != nil {
-		return "", err
-	}
-	list, err := r.listSecrets(ctx)
-	if err != nil {
-		return "", err
-	}
-	for _, name := range names {
-		if _, failure := secret.Rollback(ctx, leader, name); failure != nil {
-			err = errors.Join(err, fmt.Errorf("secret %s: %w; to try again: troupe secret rollback %[1]s", name, failure))
-		} else {
-			r.holders[name] = appsUsing(list, name, hasNewTasks)
-		}
-	}
-	return "Restored the previous value of the secret " + strings.Join(names, " and ") + ".", err
-}
-
-// restartHolders restarts the apps that still have a withdrawn value after the rollback. For example, an app can have received the value
-// from an earlier command that was interrupted.
-func (r revokedSecrets) restartHolders(ctx context.Context, out io.Writer) error {
-	for _, name := range sortedKeys(r.holders) {
-		list, err := r.listSecrets(ctx)
-		hasWithdrawnValue := func(user *local.SecretUser) bool {
-			return user.Outdated > 0 && slices.Contains(r.holders[name], user.Id)
-		}
-		if err == nil {
-			err = r.restartApps(ctx, out, name, appsUsing(list, name, hasWithdrawnValue))
-		}
-		if err != nil {
-			return fmt.Errorf("secret %s: apps may still have the withdrawn value; `troupe secret list` shows them: %w", name, err)
-		}
-	}
-	return nil
-}
-
-// appsUsing returns the IDs of the matching apps whose tasks have a secret.
-func appsUsing(list *local.SecretList, name string, matches func(*local.SecretUser) bool) (ids []string) {
-	for _, info := range list.GetSecrets() {
-		for _, user := range info.Users {
-			if info.Name == name && user.Kind == app && matches(user) {
-				ids = append(ids, user.Id)
-			}
-		}
-	}
-	return ids
 }
 
 // withSecretAdvice extends the error of failed services whose secrets have changed. It names the command that restores a secret, because

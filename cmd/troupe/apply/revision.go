@@ -40,7 +40,7 @@ func (c *composeProject) outline() *outline {
 	return o
 }
 
-// newRevision returns nil if no project changes, or the cluster is too old for revisions.
+// newRevision returns nil if no project changes, or the project can have no revisions.
 func (p planner) newRevision(ctx context.Context, changes []change) (*revision, error) {
 	if p.outline == nil {
 		return nil, nil

@@ -25,14 +25,13 @@ type savedPlan struct {
 	Format  int           `json:"troupePlan"`
 	Force   bool          `json:"force,omitempty"`
 	Changes []savedChange `json:"changes"`
-	// Project is nil without a Compose file. Earlier builds ignore it, and apply the plan without a revision.
+	// Project is nil without a Compose file.
 	Project *outline `json:"project,omitempty"`
-	// Cluster is missing in the plans of earlier builds, which also ignore it.
+	// Cluster is missing in the plans of earlier builds.
 	Cluster savedCluster `json:"cluster,omitzero"`
 }
 
-// planFormat is the current version of the format. A plan is saved with the lowest version that earlier builds apply correctly. Images need
-// version 2. Several apps or dependencies need version 3, because earlier builds would order them by fields that are no longer saved.
+// planFormat is the current version of the format. The fields of the earlier versions have kept their meaning.
 const planFormat = 3
 
 // largePlan is the size above which a file is only read as a plan if it begins like one. Plans can be larger than the
@@ -65,13 +64,12 @@ func (p planner) save(ctx context.Context, path string, cluster savedCluster, ch
 	if err := checkCompared(changes); err != nil {
 		return err
 	}
-	plan := savedPlan{Format: 1, Force: p.force, Changes: []savedChange{}, Project: p.outline, Cluster: cluster}
+	plan := savedPlan{Format: planFormat, Force: p.force, Changes: []savedChange{}, Project: p.outline, Cluster: cluster}
 	if p.outline != nil {
 		if p.outline.LastRevision, err = p.marathon.LastRevision(ctx, p.outline.Group); err != nil {
 			return err
 		}
 	}
-	services := 0
 	for _, c := range changes {
 		if c.Kind == builtImage && !c.definition.fromCompose {
 			return fmt.Errorf("a saved plan can't build the %s; push it with `troupe image push --build`, and name it in the file", c.title())
@@ -85,14 +83,6 @@ func (p planner) save(ctx context.Context, path string, cluster savedCluster, ch
 				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, withData,
 				c.definition.fromCompose, c.secrets, c.version, c.Volumes,
 			})
-		}
-		if c.isOne() && len(c.images) > 0 {
-			plan.Format = max(plan.Format, 2)
-		}
-		if c.isOne() && c.Action != remove && (c.Kind == app || c.Kind == pod) {
-			if services++; services > 1 || c.after["dependencies"] != nil {
-				plan.Format = planFormat
-			}
 		}
 	}
 	written, err := text.JSON(plan)

@@ -40,25 +40,6 @@ func TestSavedPlanWaitsForMarathon(t *testing.T) {
 	})
 }
 
-// Earlier builds order changes by fields that a plan no longer has, so they must refuse one in which the order matters.
-func TestFormatOfSavedPlan(t *testing.T) {
-	web := change{Kind: app, ID: "/web", Action: modify}
-	pinned, dependent := web, web
-	pinned.images, dependent.after = []string{"app@1"}, object{"dependencies": []any{"/db"}}
-	for _, test := range []struct {
-		changes []change
-		want    int
-	}{{[]change{web}, 1}, {[]change{pinned}, 2}, {[]change{dependent}, 3}, {[]change{pinned, web}, 3}} {
-		path := filepath.Join(t.TempDir(), "plan")
-		if err := (planner{}).save(t.Context(), path, savedCluster{}, test.changes); err != nil {
-			t.Fatal(err)
-		}
-		if saved, err := openPlan(path); err != nil || saved.Format != test.want {
-			t.Errorf("%+v: got %+v, %v, want the format %d", test.changes, saved, err, test.want)
-		}
-	}
-}
-
 // `troupe plan --save` of version 0.3.0 wrote the sample. Saving its changes again shows that no field is lost.
 func TestPlanOfFormat3(t *testing.T) {
 	const sample = "testdata/plan-3.json"

@@ -30,12 +30,9 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 	if len(changes)+len(removals) == 0 && revised == nil {
 		return result, nil
 	}
-	revoked := revokedSecrets{planner: p, holders: map[string][]string{}}
-	request := apps.Request{Remove: idsOf(removals), Secrets: idsOf(stored), Revocable: p.revocableSecrets(stored), RestoreSecrets: revoked.restore}
+	request := apps.Request{Remove: idsOf(removals), Secrets: idsOf(stored)}
 	if revised != nil {
-		if request.Revision = &revised.Revision; revised.Secrets != nil {
-			request.Secrets, request.Revocable, request.RestoreSecrets = append(request.Secrets, revised.Secrets...), nil, nil
-		}
+		request.Revision, request.Secrets = &revised.Revision, append(request.Secrets, revised.Secrets...)
 	}
 	var writers, images []string
 	byID := map[string]change{}
@@ -63,8 +60,6 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 			return withStoredSecrets(fmt.Errorf("%w\n%s: %w", notDone(partChanges...), partChanges[0].title(), err), partChanges, stored)
 		case part.State == pb.Part_REFUSED:
 			return withStoredSecrets(err, partChanges, stored)
-		case err != nil && begun.HasRestoredSecrets():
-			return withBuildAdvice(err, partChanges)
 		case err != nil:
 			return withBuildAdvice(p.withSecretAdvice(ctx, err, partChanges), partChanges)
 		}
@@ -75,14 +70,6 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 		result.paused = result.paused || part.State == pb.Part_PAUSED
 		return p.printPart(ctx, out, begun, part, partChanges)
 	})
-	if ctx.Err() == nil && !p.marathon.IsDetached() {
-		return result, errors.Join(err, revoked.restartHolders(ctx, out))
-	}
-	for _, name := range request.Revocable {
-		if _, isRestored := revoked.holders[name]; !isRestored && begun.RollsBack() {
-			fmt.Fprintf(out, "note: only this command can roll back the secret %s. If the deployment fails, run it again, or: troupe secret rollback %[1]s\n", name)
-		}
-	}
 	return result, err
 }
 

@@ -1,11 +1,7 @@
 package apply
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -15,29 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 )
 
-// formerPlans removes from requests and responses what plans have gained since Marathon 0.2.0.
-type formerPlans struct{ http.RoundTripper }
-
-func (f formerPlans) RoundTrip(r *http.Request) (*http.Response, error) {
-	query := r.URL.Query()
-	query.Del("remove")
-	query.Del("unlisted")
-	r.URL.RawQuery = query.Encode()
-	response, err := f.RoundTripper.RoundTrip(r)
-	if err != nil || r.URL.Path != "/v2/plan" || response.StatusCode != http.StatusOK {
-		return response, err
-	}
-	var plan struct{ Changes []object }
-	err = json.NewDecoder(response.Body).Decode(&plan)
-	for _, change := range plan.Changes {
-		delete(change, "warnings")
-	}
-	body, _ := json.Marshal(plan)
-	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	return response, err
-}
-
-// A plan warns if a renamed app loses its data or its host name, and refuses a second writer. An earlier Marathon changes nothing.
+// A plan warns if a renamed app loses its data or its host name, and refuses a second writer.
 func TestRenamedApps(t *testing.T) {
 	const (
 		anonymous = "labels: {TROUPE_ANONYMOUS_VOLUMES: /data}, container: {docker: {image: store}}"
@@ -113,10 +87,6 @@ func TestRenamedApps(t *testing.T) {
 			got := plan()
 			if !strings.Contains(got, test.want) || strings.Count(got, "! ") != strings.Count(test.want, "! ") {
 				t.Errorf("got:\n%s\nwant %s", got, test.want)
-			}
-			p.marathon = p.marathon.Inside(&http.Client{Transport: formerPlans{p.marathon.Client.Transport}})
-			if former := plan(); former != got {
-				t.Errorf("with an earlier Marathon, got:\n%s\nwant:\n%s", former, got)
 			}
 		})
 	}

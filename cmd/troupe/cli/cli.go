@@ -64,8 +64,8 @@ type forScripts struct{ error }
 
 func (t forScripts) Unwrap() error { return t.error }
 
-// ForScripts makes the program exit with a specific status for each type of error. Older commands, and commands that
-// return the status of another program, don't use it and exit with 1.
+// ForScripts makes the program exit with a specific status for each type of error. The exceptions in docs/reference/cli.md, such
+// as commands that return the status of another program, don't use it and exit with 1.
 func ForScripts(err error) error {
 	if err == nil {
 		return nil
@@ -109,7 +109,7 @@ func AtLeader(command *cobra.Command, set *flags.Set, names func(context.Context
 	return cluster
 }
 
-// WithLeader is like AtLeader for older commands, which always exit with status 1 after an error.
+// WithLeader is like AtLeader for the commands that always exit with status 1 after an error.
 func WithLeader(command *cobra.Command, set *flags.Set, names func(context.Context, Endpoint) ([]string, error),
 	run func(command *cobra.Command, leader Endpoint, args []string) error) *Cluster {
 	master, way := DefineMasterFlags(set), DefineAccessFlags(set)

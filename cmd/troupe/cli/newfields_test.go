@@ -70,3 +70,22 @@ func TestNewFieldsOfLimitedUser(t *testing.T) {
 		}
 	}
 }
+
+// A command stops at its first read from a version before the previous release, also if that finds nothing.
+func TestUnsupportedVersionOfService(t *testing.T) {
+	for reported, wantRefusal := range map[string]bool{"": false, "0.3.0+5": true, "0.4.0+6": false} {
+		for _, status := range []int{http.StatusOK, http.StatusNotFound} {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Header.Get(version.Header) != "" {
+					w.Header().Set(version.Header, reported)
+				}
+				w.WriteHeader(status)
+			}))
+			_, err := Service{Flag: "marathon", Address: server.URL}.Send(t.Context(), http.MethodGet, "/a", nil)
+			server.Close()
+			if refused := err != nil && strings.Contains(err.Error(), "to 0.4.0 first"); refused != wantRefusal {
+				t.Errorf("version %q, status %d: got the error %v; want a refusal: %t", reported, status, err, wantRefusal)
+			}
+		}
+	}
+}

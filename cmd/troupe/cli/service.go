@@ -172,15 +172,12 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 	if api.HTTP, err = s.client(s.URL(path)); err != nil {
 		return nil, err
 	}
-	if s.reported != nil {
-		api.Header = http.Header{version.Header: {version.Reported()}}
-	}
+	api.Header = http.Header{version.Header: {version.Reported()}}
 	request, watch := withTimeout(ctx, nil)
 	defer watch.end()
 	response, err := api.Open(request, method, path, body)
 	if refused := rest.Refusal(err); refused != nil {
-		s.noteVersion(refused.Header)
-		return nil, s.explainRefusal(ctx, refused)
+		return nil, cmp.Or(s.checkVersion(method, refused.Header), s.explainRefusal(ctx, refused))
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx) // The user has interrupted the command.
@@ -195,9 +192,11 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 		}
 		return nil, connectionError{fmt.Errorf("%w; set --%s to the address of %s", err, s.Flag, s.kind()), !isDial || dial.Op != "dial"}
 	}
-	s.noteVersion(response.Header)
 	watch.body = response.Body
 	defer response.Body.Close()
+	if err := s.checkVersion(method, response.Header); err != nil {
+		return nil, err
+	}
 	answer, err := io.ReadAll(watch)
 	if err != nil {
 		return nil, connectionError{err, true}
@@ -205,10 +204,18 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 	return answer, nil
 }
 
-func (s Service) noteVersion(header http.Header) {
+// checkVersion notes the version in a response. It refuses to read from an unsupported version of Troupe, so that no change is derived from
+// its answers. The original frameworks report no version.
+func (s Service) checkVersion(method string, header http.Header) error {
+	reported := header.Get(version.Header)
 	if s.reported != nil {
-		*s.reported = header.Get(version.Header)
+		*s.reported = reported
 	}
+	if method != http.MethodGet || reported == "" || version.Level(reported) >= version.Revisions.Level {
+		return nil
+	}
+	return Refused(fmt.Errorf("%s at %s has the version %s; upgrade the cluster to 0.4.0 first, with the command of that version",
+		s.kind(), s.Name(), Printable(reported)))
 }
 
 // explainRefusal returns a *ServiceError, unless another kind of service has responded.

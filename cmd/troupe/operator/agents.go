@@ -142,7 +142,7 @@ func listedAgents(ctx context.Context, leader cli.Endpoint) ([]listedAgent, erro
 			Since        float64 `json:"unreachable_time"`
 		} `json:"lost_slaves"`
 	}
-	// Mesos and older masters ignore the parameter and return all agents, which makes no difference here.
+	// Mesos ignores the parameter and returns all agents, which makes no difference here.
 	if err := leader.Get(ctx, "/slaves?impeded=true", &more); err != nil {
 		return nil, err
 	}

@@ -71,7 +71,7 @@ func backUpOffline(command *cobra.Command, workDir, path string) error {
 
 const imagesNote = "note: a backup doesn't contain pushed images; snapshots do (see `troupe snapshot setup --help`)"
 
-// mayHaveImages is false for masters without pushed images, and for earlier versions.
+// mayHaveImages is false for masters without pushed images, and for those of Mesos.
 func mayHaveImages(ctx context.Context, leader cli.Endpoint) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

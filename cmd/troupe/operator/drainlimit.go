@@ -20,7 +20,7 @@ import (
 func startDrain(ctx context.Context, leader cli.Endpoint, drain *masterv1.Call_DrainAgent, ignoreLimits bool) error {
 	if ignoreLimits {
 		err := leader.Exchange(ctx, http.MethodPost, "/drain?ignore_disruption_limit=true", bytes.NewReader(codec.AppendJSON(nil, drain)), nil)
-		if rest.StatusOf(err) != http.StatusNotFound { // Earlier masters have no limits.
+		if rest.StatusOf(err) != http.StatusNotFound { // Masters of Mesos have no limits.
 			return err
 		}
 	}

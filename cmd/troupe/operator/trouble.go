@@ -105,15 +105,14 @@ func failFrom(name string, all []*trouble.Trouble) error {
 	return statusProblems
 }
 
-// defineFormat defines --output, and --json, its former name. The returned function reports whether to print JSON.
+// defineFormat defines --output. The returned function reports whether to print JSON.
 func defineFormat(set *flags.Set) (asJSON func() (bool, error)) {
-	output, former := set.StringP("output", "o", "text", "output format: text or json"), set.Bool("json", false, "print JSON")
-	set.Lookup("json").Hidden = true
+	output := set.StringP("output", "o", "text", "output format: text or json")
 	return func() (bool, error) {
 		if err := set.OneOf("output", "text", "json"); err != nil {
 			return false, cli.UsageError{Err: err}
 		}
-		return *former || *output == "json", nil
+		return *output == "json", nil
 	}
 }
 

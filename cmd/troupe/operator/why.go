@@ -131,7 +131,7 @@ func explainConnection(ctx context.Context, leader cli.Endpoint, app, to string)
 	var answer explain.Answer
 	err := leader.Get(ctx, "/network/explain?"+url.Values{"app": {app}, "to": {to}}.Encode(), &answer)
 	if refused, is := errors.AsType[*cli.HTTPError](err); is && refused.Status == http.StatusNotFound {
-		err = fmt.Errorf("%s has no network troupe; upgrade the masters", leader.Name())
+		err = fmt.Errorf("%s has no network troupe, because it isn't a master of Troupe", leader.Name())
 	}
 	return answer.Explanations, err
 }

@@ -117,7 +117,7 @@ func copyFromImage(ctx context.Context, leader cli.Endpoint, framework, task, fr
 	defer root.Close()
 	mode, err := strconv.ParseUint(response.Header.Get("Troupe-Mode"), 8, 9)
 	if err != nil {
-		mode = 0o600 // Older agents don't report it, and the file can be a secret.
+		mode = 0o600 // The file can be a secret.
 	}
 	return sandbox.Replace(root, filepath.Base(to), os.FileMode(mode), func(file *os.File) error {
 		_, err := io.Copy(file, response.Body)

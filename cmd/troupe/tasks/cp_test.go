@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
-// An older agent has no endpoints for the inside of containers. This must not look like a container that has ended.
+// An agent of Mesos has no endpoints for the inside of containers. This must not look like a container that has ended.
 func TestOlderAgent(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) }))
 	defer server.Close()

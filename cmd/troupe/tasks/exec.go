@@ -299,7 +299,7 @@ func accessEnded(task string, refusal error) error {
 
 // watch does this until the agent stops responding. began reports whether the agent knew the container.
 func watch(ctx context.Context, agent cli.Endpoint, container *mesos.ContainerID) (status int, began bool, err error) {
-	// Agents of Mesos and of earlier releases send no trailer. Request their exit status before they forget the container.
+	// Agents of Mesos send no trailer. Request their exit status before they forget the container.
 	type ending struct {
 		status int
 		err    error

@@ -102,7 +102,7 @@ func (p marathonAddress) report(command *cobra.Command, id string) error {
 }
 
 // begunDeployment is the response to a change.
-type begunDeployment struct{ DeploymentID, Version string }
+type begunDeployment struct{ DeploymentID string }
 
 // begin makes a change. It returns a *lockedError if another deployment is in the way.
 func (p marathonAddress) begin(ctx context.Context, method, path string, body any) (begun begunDeployment, err error) {

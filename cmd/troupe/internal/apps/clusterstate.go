@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -18,8 +20,8 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// clusterState implements operation.Cluster with the routes that all versions of Marathon have. It caches the apps and deployments until
-// forget is called. The interface has no errors, so a failed request sets err, and the results are then incomplete.
+// clusterState implements operation.Cluster, so that a command can ask what an operation would do. It reads each app and the deployments
+// once. The interface has no errors, so a failed request sets err, and the results are then incomplete.
 type clusterState struct {
 	marathonAddress
 	ctx         context.Context
@@ -32,7 +34,20 @@ func (p marathonAddress) readCluster(ctx context.Context) *clusterState {
 	return &clusterState{marathonAddress: p, ctx: ctx, statuses: map[string]*pb.AppStatus{}}
 }
 
-func (s *clusterState) forget() { s.statuses, s.deployments = map[string]*pb.AppStatus{}, nil }
+// preview returns the operation for a start or a restart, without changing anything; nil if Marathon would refuse it.
+func (s *clusterState) preview(request Request) *pb.Operation {
+	msg := &pb.StartOperation{
+		Kind: pb.StartOperation_Kind(pb.StartOperation_Kind_value[strings.ToUpper(request.Kind)]),
+		Apps: request.Apps, Group: request.Group, Profiles: request.Profiles,
+		Settings: &pb.ChangeApps{Force: request.Parameters.Has("force"), Images: request.Parameters["image"]},
+	}
+	for i, id := range request.changedApps() {
+		fields := slices.Collect(maps.Keys(request.Definitions[i]))
+		msg.Changes = append(msg.Changes, &pb.AppChange{Kind: pb.AppChange_UPDATE, App: &pb.App{Id: &id}, Fields: fields})
+	}
+	op, _ := operation.New(msg, nil, s)
+	return op
+}
 
 // get reads a resource, and reports whether it exists.
 func (s *clusterState) get(path string, result any) bool {
@@ -178,10 +193,10 @@ func (s *clusterState) Abort(deploymentID string) *pb.Abort {
 	return nil
 }
 
-// Replaced returns nil, because an earlier Marathon deletes a predecessor in a deployment of its own.
+// Replaced returns nil, because only an operation in progress has replaced apps.
 func (s *clusterState) Replaced(string) *pb.App { return nil }
 
 func (s *clusterState) HasActiveRelease(deploymentID string) bool {
-	runs, _ := s.Runs(s.ctx, "") // The original Marathon has none.
+	runs, _ := s.Runs(s.ctx, "") // The operation itself reports errors.
 	return slices.ContainsFunc(runs, func(r marathonapi.Run) bool { return r.Active && r.DeploymentID == deploymentID })
 }

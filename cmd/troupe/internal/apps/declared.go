@@ -146,6 +146,9 @@ func (c *Change) PausedBefore(part *pb.Part) string {
 // IsForced reports whether the user has set --force.
 func (d Declared) IsForced() bool { return *d.force }
 
+// RollsBack reports whether the user has set --rollback.
+func (d Declared) RollsBack() bool { return *d.rollback }
+
 // IsDetached reports whether the user doesn't want to wait.
 func (d Declared) IsDetached() bool { return *d.detach }
 

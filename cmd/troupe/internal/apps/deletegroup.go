@@ -91,7 +91,7 @@ func printRemains(ctx context.Context, client marathonapi.Client, out io.Writer,
 			fmt.Fprintf(out, "secret %s stays; `troupe secret delete %[1]s` deletes it\n", cli.Printable(secret.Name))
 		}
 	}
-	return errors.Join(slices.DeleteFunc([]error{volumesErr, jobsErr, secretsErr}, cli.IsNotFound)...) // Earlier versions lack some.
+	return errors.Join(slices.DeleteFunc([]error{volumesErr, jobsErr, secretsErr}, cli.IsNotFound)...) // Mesos and the original Marathon lack some.
 }
 
 // listedJob contains the fields of a job that relate it to a group.

@@ -124,9 +124,6 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 		}
 		return nil
 	}
-	if len(app.Domains) == 0 {
-		fmt.Fprintln(warnings, "warning: the domains have no effect, because this version of Marathon doesn't support them; upgrade it")
-	}
 	if at := slices.IndexFunc(app.Domains, func(d marathonapi.Domain) bool { return d.Directory != "" }); at >= 0 && command.Flags().Changed("domain") {
 		fmt.Fprintf(warnings, "Certificates are ordered from %s, whose terms of service you accept with --domain.\n", cli.Printable(app.Domains[at].Directory))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -44,7 +45,7 @@ func (c *Change) errorOf(ctx context.Context, n int) error {
 }
 
 func (c *Change) refusalOf(ctx context.Context, part *pb.Part) error {
-	return explainConflict(ctx, c.api, c.former.errorOf(part.Refusal))
+	return explainConflict(ctx, c.api, builtin.RefusalOf(part.Refusal))
 }
 
 func (c *Change) explainSkip(ctx context.Context, f *pb.Failure) error {
@@ -71,10 +72,7 @@ func (c *Change) explainSkip(ctx context.Context, f *pb.Failure) error {
 func (c *Change) explainHold(ctx context.Context, part *pb.Part) error {
 	f := cmp.Or(part.Failure, &pb.Failure{Kind: pb.Failure_STALLED, AppId: part.Hold.AppId})
 	later := "Marathon rolls it back if its new instances fail."
-	switch {
-	case c.former != nil:
-		later = "This Marathon doesn't roll it back later."
-	case part.State == pb.Part_FAILING:
+	if part.State == pb.Part_FAILING {
 		later = "Marathon rolls it back when that has ended."
 	}
 	return fmt.Errorf("%s\nIt was not rolled back, because %s. The deployment continues. %s To see what you can do: troupe why %s",
@@ -109,10 +107,7 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 	case !c.request.Rollback:
 		explanation += "\n" + c.advise(ctx, part, failed)
 	}
-	all := []error{errors.New(explanation), c.secretResults[n]}
-	if c.request.Rollback && part.Secrets != nil && !part.SecretsRestored && c.secretResults[n] == nil && rollback != nil {
-		all = append(all, fmt.Errorf("the rollback has kept the new value of the secret %s; to restore it: troupe secret rollback %[1]s", part.Secrets[0]))
-	}
+	all := []error{errors.New(explanation)}
 	hasRolledBack := rollback.GetState() == pb.Part_SUCCEEDED || rollback.GetState() == pb.Part_PAUSED
 	switch restored := targetOf(rollback, failed.Id); {
 	case rollback != nil && !hasRolledBack:
@@ -364,9 +359,6 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 		state = "The old instance still serves."
 	default:
 		state = fmt.Sprintf("The %d old instances still serve.", serving)
-	}
-	if before > 0 && serving > 0 && len(app.Rollout.Held) == 0 { // Marathon up to version 0.3.0 holds no slots.
-		state += " An old instance that stops, as in a reboot, is replaced by the failed version."
 	}
 	if c.request.Secrets != nil && c.request.Kind == "restart" { // The caller adds how to restore the secret.
 		return state

@@ -23,7 +23,7 @@ import (
 // This file implements --pull. An agent asks the registry for the digests, and Marathon deploys those that an app lacks.
 
 // ErrNotPinned means that Marathon doesn't know the digests of running images.
-var ErrNotPinned = errors.New("marathon doesn't record the digests of images; upgrade it, or start it with --pin_images")
+var ErrNotPinned = errors.New("marathon doesn't record the digests of images; start it with --pin_images")
 
 // CurrentImages returns the images to which the tags in the definition of an app or pod refer now, as NAME@DIGEST.
 func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, service Definition) (images []string, err error) {
@@ -92,7 +92,7 @@ type ProjectImages struct {
 
 // ProjectImages returns the images of the project with this group.
 func (d Declared) ProjectImages(ctx context.Context, group string) (found ProjectImages, err error) {
-	err = d.Get(ctx, "/v2/apps?"+url.Values{"project": {group}, "id": {group}}.Encode(), &found) // An earlier Marathon lists the apps with the id.
+	err = d.Get(ctx, "/v2/apps?"+url.Values{"project": {group}, "id": {group}}.Encode(), &found) // The id limits the original Marathon's list.
 	return found, err
 }
 

@@ -18,11 +18,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -38,16 +36,13 @@ type Request struct {
 	Group       string           `json:"group,omitempty"`
 	Version     string           `json:"version,omitempty"`
 	Profiles    []string         `json:"profiles,omitempty"`
-	// Secrets names the secrets that the command has just changed. Revocable names those that RestoreSecrets can restore.
+	// Secrets names the secrets that the command has just changed.
 	Secrets        []string  `json:"secrets,omitempty"`
-	Revocable      []string  `json:"revocable,omitempty"`
 	Rollback       bool      `json:"rollback,omitempty"`
 	Together       bool      `json:"together,omitempty"`
 	TimeoutSeconds float64   `json:"timeoutSeconds,omitempty"`
 	Revision       *Revision `json:"revision,omitempty"`
 
-	// RestoreSecrets is called before a rollback, to return secrets to their previous values. Its text tells the user what it has done.
-	RestoreSecrets func(ctx context.Context, names []string) (string, error) `json:"-"`
 	// Parameters is the query of the request, such as image=NAME@DIGEST. It applies to all deployments of the operation.
 	Parameters url.Values `json:"-"`
 }
@@ -68,8 +63,6 @@ type Change struct {
 	out     io.Writer // for messages
 	request Request
 	op      *pb.Operation
-	// former carries out the operation for a Marathon that lacks /v2/operations. Otherwise it is nil.
-	former *formerMarathon
 	// before contains the apps whose definitions the request changes, as they were before the operation, by ID.
 	before map[string]marathonapi.App
 	// sharing caches the result of sharers. It is nil before the first call.
@@ -80,8 +73,6 @@ type Change struct {
 	// The keys of the following maps are indexes of parts.
 	announced, reported map[int]bool
 	heldSince           map[int]time.Time
-	// secretResults contains the error of RestoreSecrets, or else its description. Both become part of the error of the failed part.
-	secretResults map[int]error
 }
 
 // start sends a request, with the flags of the command.
@@ -94,17 +85,13 @@ func (f rollouts) start(ctx context.Context, out io.Writer, request Request) (*C
 	}
 	c := &Change{
 		rollouts: f, out: out, request: request, before: map[string]marathonapi.App{},
-		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, secretResults: map[int]error{}, statuses: map[string]string{},
+		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, statuses: map[string]string{},
 	}
 	for _, id := range request.changedApps() {
 		c.before[id], _ = f.App(ctx, id) // The request reports errors.
 	}
-	err := c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request)
-	if rest.CodeOf(err) == calls.CodeUnknownPath {
-		err = c.startFormer(ctx)
-	}
-	if err != nil {
-		return nil, explainConflict(ctx, f.api, err)
+	if err := c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request); err != nil {
+		return nil, cmp.Or(f.Unsupported(err, "can't carry out this change"), explainConflict(ctx, f.api, err))
 	}
 	c.announce(ctx)
 	return c, nil
@@ -143,12 +130,9 @@ func decodeMessage(text []byte, into proto.Message) error {
 func (c *Change) path() string { return "/v2/operations/" + url.PathEscape(c.op.Id) }
 
 func (c *Change) refresh(ctx context.Context) error {
-	if c.former != nil {
-		return c.former.advance(ctx, c.op)
-	}
 	err := c.call(ctx, "GET", c.path(), nil)
 	if cli.IsNotFound(err) {
-		return fmt.Errorf("the result is unknown, because Marathon no longer has the operation, as after a failover to an earlier version; run the command again: %v", err)
+		return fmt.Errorf("the result is unknown, because Marathon no longer has the operation; run the command again: %v", err)
 	}
 	return err
 }
@@ -173,11 +157,11 @@ func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error
 			return errors.Join(all...)
 		}
 		line.update(ctx)
-		err := c.restoreSecrets(ctx)
-		if err == nil && sleep.For(ctx, wait) {
+		var err error
+		if sleep.For(ctx, wait) {
 			err = c.refresh(ctx)
 		}
-		if err = cmp.Or(c.former.interruption(), c.interruption(ctx), err); err != nil {
+		if err = cmp.Or(c.interruption(ctx), err); err != nil {
 			return errors.Join(append(all, err)...)
 		}
 	}
@@ -228,7 +212,7 @@ func (c *Change) announce(ctx context.Context) {
 		}
 		for _, t := range part.Targets {
 			reportOpened(ctx, c.api, c.out, c.before[t.Id])
-			if isPredecessor(part, t) && c.former == nil {
+			if isPredecessor(part, t) {
 				fmt.Fprintf(c.out, "app %s: stopping before its successor starts\n", t.Id)
 			}
 		}
@@ -244,32 +228,6 @@ func isPredecessor(part *pb.Part, t *pb.Target) bool {
 	first := part.Targets[0]
 	return t.Goal == pb.Target_REMOVED && part.Undoes == nil && first.Goal != pb.Target_REMOVED && first.RestoredVersion == ""
 }
-
-// restoreSecrets restores the secrets of the parts that wait for their rollback.
-func (c *Change) restoreSecrets(ctx context.Context) error {
-	for n, part := range c.op.Parts {
-		if _, isDone := c.secretResults[n]; isDone || part.State != pb.Part_FAILING || part.Secrets == nil || c.request.RestoreSecrets == nil {
-			continue
-		}
-		restored, err := c.request.RestoreSecrets(ctx, part.Secrets)
-		if err != nil {
-			c.secretResults[n] = fmt.Errorf("rollback failed: %w", err)
-			continue
-		}
-		if c.secretResults[n] = errors.New(restored); c.former != nil {
-			part.SecretsRestored = true
-		} else if err := c.call(ctx, "POST", fmt.Sprintf("%s/parts/%d/resume", c.path(), n), nil); err != nil {
-			return errors.Join(c.secretResults[n], err)
-		}
-	}
-	return nil
-}
-
-// RollsBack reports whether the user has set --rollback.
-func (c *Change) RollsBack() bool { return c.request.Rollback }
-
-// HasRestoredSecrets reports whether the command has tried to restore secrets for a rollback.
-func (c *Change) HasRestoredSecrets() bool { return len(c.secretResults) > 0 }
 
 // interruption returns the error for a command that the user has interrupted; otherwise nil. The error describes what continues, and how to
 // undo it.
@@ -289,10 +247,10 @@ func (c *Change) interruption(ctx context.Context) error {
 	switch {
 	case c.request.Kind == "stop" && c.request.Group != "":
 		advice = "; `troupe app start --group " + cli.Printable(c.request.Group) + "` undoes it when it is complete"
-	case c.request.Revocable != nil || c.request.Secrets != nil && c.request.Revision == nil:
+	case c.request.Secrets != nil && c.request.Revision == nil:
 		advice = ""
 	}
-	if c.request.Rollback && c.former == nil {
+	if c.request.Rollback {
 		advice = "; Marathon rolls back if new instances fail" + advice
 	}
 	return fmt.Errorf("%s%s: %w", c.continuation(), advice, context.Cause(ctx))
@@ -300,14 +258,10 @@ func (c *Change) interruption(ctx context.Context) error {
 
 // continuation describes what happens after the command has stopped waiting.
 func (c *Change) continuation() string {
-	switch waiting := c.waiting(); {
-	case waiting == nil:
-		return "the deployment continues"
-	case c.former != nil:
-		return "the deployment continues, but this Marathon needs the command for " + listOf(waiting) + ", so run it again"
-	default:
+	if waiting := c.waiting(); waiting != nil {
 		return "the deployment continues, and then Marathon changes " + listOf(waiting)
 	}
+	return "the deployment continues"
 }
 
 // waiting returns the apps whose changes haven't begun.
@@ -347,7 +301,7 @@ func cancelOperations(ctx context.Context, client marathonapi.Client, id string)
 	var text json.RawMessage
 	found := &pb.OperationsFound{}
 	if err := client.Get(ctx, "/v2/operations", &text); err != nil || decodeMessage(text, found) != nil {
-		return false, nil // An earlier Marathon has none.
+		return false, nil // The original Marathon has none.
 	}
 	for _, op := range found.Operations {
 		if op.EndedAt == "" && slices.Contains(operation.Apps(op), id) {

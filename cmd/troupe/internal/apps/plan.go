@@ -74,7 +74,6 @@ type GroupPlan struct {
 	// Services has one entry for each definition, unless some are invalid.
 	Services []PlannedService
 	Invalid  []Invalid
-	// Unlisted is nil in the answer of Marathon 0.2.0.
 	Unlisted []*pb.UnlistedApp
 }
 
@@ -92,10 +91,7 @@ func PlanGroups(ctx context.Context, d Declared, definitions []map[string]any, f
 		clear(query)
 	}
 	if len(definitions) > 0 { // Marathon refuses an empty list.
-		if query["writer"], err = acceptedWriters(existing, unlisted.Remove); err != nil {
-			return plan, err
-		}
-		if plan, err = d.plan(ctx, definitions, force, query); err != nil || plan.Invalid != nil || plan.Unlisted != nil && fits {
+		if plan, err = d.plan(ctx, definitions, force, query); err != nil || plan.Invalid != nil || fits {
 			return plan, err
 		}
 	}
@@ -104,7 +100,7 @@ func PlanGroups(ctx context.Context, d Declared, definitions []map[string]any, f
 
 // plan requests a plan from Marathon. It modifies query.
 func (d Declared) plan(ctx context.Context, definitions []map[string]any, force bool, query url.Values) (plan GroupPlan, err error) {
-	if d.files == nil { // Without the parameter files, Marathon assumes a command of version 0.1.0.
+	if d.files == nil { // Marathon expects the parameter files.
 		d = d.FromFiles(make([]string, len(definitions)))
 	}
 	query["image"], query["files"] = d.images, []string{strings.Join(d.files, ".")}
@@ -129,9 +125,7 @@ func (d Declared) plan(ctx context.Context, definitions []map[string]any, force 
 	if len(answer.Changes) != len(definitions) {
 		return plan, fmt.Errorf("unexpected response of %s to /v2/plan", d.Name())
 	}
-	if answer.Unlisted != nil {
-		plan.Unlisted = make([]*pb.UnlistedApp, len(answer.Unlisted))
-	}
+	plan.Unlisted = make([]*pb.UnlistedApp, len(answer.Unlisted))
 	for i, text := range answer.Unlisted {
 		plan.Unlisted[i] = &pb.UnlistedApp{}
 		if err := decodeMessage(text, plan.Unlisted[i]); err != nil {

@@ -112,7 +112,7 @@ func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members [
 // printSnapshots names the group's volumes that have snapshots, because their data outlives the purge.
 func (p purge) printSnapshots(ctx context.Context, out io.Writer) {
 	status, printed := &snapshots.Status{}, map[string]bool{}
-	p.leader.Get(ctx, snapshots.Path, status) // The purge itself has succeeded, and earlier versions have no snapshots.
+	p.leader.Get(ctx, snapshots.Path, status) // The purge itself has succeeded, and Mesos has no snapshots.
 	for _, snapshot := range status.Snapshots {
 		if appid.Inside(snapshot.Volume, p.group) && !printed[snapshot.Volume] {
 			printed[snapshot.Volume] = true
@@ -213,7 +213,7 @@ func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 		list func(context.Context) ([]purgeItem, error)
 	}{{"jobs", p.listJobs}, {"history", p.listHistory}, {"volumes", p.listVolumes}, {"secrets", p.listSecrets}, {"images", p.listImages}} {
 		some, err := kind.list(ctx)
-		if err != nil && !cli.IsNotFound(err) { // Earlier versions lack some kinds.
+		if err != nil && !cli.IsNotFound(err) { // Mesos and the original frameworks lack some kinds.
 			return nil, fmt.Errorf("list the %s: %w", kind.name, err)
 		}
 		all = append(all, some...)

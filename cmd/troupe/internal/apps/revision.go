@@ -35,7 +35,7 @@ type Revision struct {
 	Skipped         []string `json:"skipped,omitempty"`
 }
 
-// readRevisions returns an empty result if Marathon is too old for revisions.
+// readRevisions returns an empty result for the original Marathon.
 func readRevisions(ctx context.Context, client marathonapi.Client, group, query string) (*pb.RevisionsFound, error) {
 	var text json.RawMessage
 	found := &pb.RevisionsFound{}
@@ -57,7 +57,7 @@ func revisionWithKey(found *pb.RevisionsFound, key string) *pb.Revision {
 	return nil
 }
 
-// NewRevision returns the key for the next revision of a project; empty until all servers are upgraded.
+// NewRevision returns the key for the next revision of a project; empty if it can have none, like the group /.
 func (d Declared) NewRevision(ctx context.Context, group string) (string, error) {
 	found, err := readRevisions(ctx, d.api, group, "?newKey=true")
 	return found.Key, err

@@ -67,7 +67,10 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 	var router pb.Router[*site]
 	sites := map[string][]*site{}
 	for _, a := range apps {
-		for _, d := range routedDomains(a) {
+		for _, d := range a.Domains {
+			if len(d.Routes) == 0 { // The app gets none of its requests.
+				continue
+			}
 			one := &site{d, a.ID}
 			router.Add(d.Name, d.Routes[0].Path, one)
 			sites[d.Name] = append(sites[d.Name], one)
@@ -99,18 +102,6 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 		return sites[match.Name][0].app, "The domain has only the routes " + strings.Join(titles, ", ") + "."
 	}
 	return "", "the URL gets status 404, because the domain has only the routes " + strings.Join(titles, ", ")
-}
-
-// routedDomains returns the domains whose requests the app gets. Earlier versions of Marathon report no routes, and have no paths.
-func routedDomains(a marathonapi.App) (domains []marathonapi.Domain) {
-	if len(a.Domains) > 0 {
-		return slices.DeleteFunc(slices.Clone(a.Domains), func(d marathonapi.Domain) bool { return len(d.Routes) == 0 })
-	}
-	for _, item := range cli.SplitList(strings.ToLower(a.Labels[pb.DomainLabel])) {
-		name, _, _ := strings.Cut(item, ":")
-		domains = append(domains, marathonapi.Domain{Name: name, Routes: []marathonapi.Route{{}}})
-	}
-	return domains
 }
 
 func describeMatch(match pb.Match[*site], path string) string {

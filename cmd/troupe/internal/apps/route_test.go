@@ -16,7 +16,7 @@ func TestRouteOf(t *testing.T) {
 		{"id": "/two", "domains": [{"name": "two.test", "directory": "ca", "routes": [{"allow": "::1", "versions": ["1"]}, {"versions": ["2"]}]}]},
 		{"id": "/site", "domains": [{"name": "ha.test", "routes": [{}]}]},
 		{"id": "/part", "domains": [{"name": "ha.test", "routes": [{"path": "/api"}], "problems": [{"cause": "not_in_haproxy"}]}]},
-		{"id": "/earlier", "labels": {"TROUPE_DOMAIN": "c.test:80"}}]`), &apps); err != nil {
+		{"id": "/refused", "domains": [{"name": "c.test"}]}]`), &apps); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range [][4]string{
@@ -27,7 +27,7 @@ func TestRouteOf(t *testing.T) {
 		{"old.test", "/x", "/web", "The URL takes the route old.test, which redirects to a.test/x."},
 		{"x.b.test", "/", "", "the URL gets status 404, because the domain has only the routes *.b.test/api"},
 		{"x.b.test", "", "/api", "The domain has only the routes *.b.test/api."},
-		{"c.test", "", "/earlier", "The URL takes the route c.test, and the app receives the path /."},
+		{"c.test", "", "", ""},
 		{"two.test", "/", "/two", "The URL takes the route two.test, and reaches only the versions whose protection it passes. " +
 			"Version 1 receives the path /. It allows only ::1. Version 2 receives the path /. It is open to everyone."},
 		{"two.test", "/.well-known/acme-challenge/x", "/two", "The URL is an ACME challenge, which the load balancer answers itself."},

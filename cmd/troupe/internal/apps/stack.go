@@ -131,8 +131,7 @@ func (p marathonAddress) addPushedImages(command *cobra.Command, request *Reques
 // launch carries out a start or a restart. If it starts stopped apps, the user first confirms the effects on their data.
 func (p marathonAddress) launch(command *cobra.Command, request Request) error {
 	ctx, way := command.Context(), p.awaiting()
-	preview, _ := p.readCluster(ctx).plan(request) // The operation reports errors.
-	for _, part := range preview.GetParts() {
+	for _, part := range p.readCluster(ctx).preview(request).GetParts() { // The operation reports errors.
 		for _, t := range part.Targets {
 			if instances := t.Change.GetApp().GetInstances(); instances > 0 {
 				if err := way.confirmEffects(command, map[string]any{"id": t.Id, "instances": instances}); err != nil {

@@ -116,7 +116,7 @@ func (c Client) Submit(ctx context.Context, job *pb.Job) (*pb.Status, error) {
 	if err != nil { // Its text names internal fields.
 		return nil, errors.New("the command, the paths and the other options of a job must be text in UTF-8")
 	}
-	// The jobs of Slurm's commands need numbers for their items. An earlier queue ignores the parameter.
+	// The jobs of Slurm's commands need numbers for their items.
 	status, query := &pb.Status{}, fmt.Sprintf("?key=%s&numbered=%t", rand.Text(), job.FirstOnly)
 	if err = c.call(ctx, http.MethodPost, query, body, true, status); isOutage(err) && !errors.Is(err, errAbsent) {
 		err = fmt.Errorf("%w; `troupe batch list` shows whether the job was stored", err)

@@ -73,7 +73,7 @@ func (c MarathonClient) Unsupported(err error, limitation string) error {
 	if rest.CodeOf(err) != calls.CodeUnknownPath {
 		return nil
 	}
-	return fmt.Errorf("%s %s: it isn't Troupe's Marathon, or is an older version", c.Name(), limitation)
+	return fmt.Errorf("%s %s: it isn't Troupe's Marathon", c.Name(), limitation)
 }
 
 // AppPath returns the path of an app, followed by a subresource or a query. Slashes in IDs are not escaped.
@@ -127,7 +127,7 @@ func decodeRefusal(status string, response *rest.Error) *Refusal {
 }
 
 // RefusesField reports whether a definition was refused because of a field or a part of it, by Marathon or because Marathon
-// is too old. The path has no indexes: container.volumes.content.
+// would ignore it. The path has no indexes: container.volumes.content.
 func RefusesField(err error, path string) bool {
 	type ignoredField interface {
 		error

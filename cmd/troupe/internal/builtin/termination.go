@@ -9,7 +9,7 @@ type Termination struct {
 	Signal     int32
 }
 
-// Or converts t. If t is nil, Or derives the termination from the message, which is all that earlier versions of Marathon report.
+// Or converts t. If t is nil, Or derives the termination from the message, which is all that the original Marathon reports.
 func (t *Termination) Or(message string) *termination.Termination {
 	if t == nil {
 		return termination.Stored(nil, message)

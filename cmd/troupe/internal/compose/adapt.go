@@ -73,7 +73,7 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 		if reason = cluster.MissingNetwork(ctx); reason == nil {
 			return nil
 		}
-		if services > 1 && p.options.ByFlag { // Earlier releases have applied such files.
+		if services > 1 && p.options.ByFlag { // Masters of Mesos and clusters without root never have the network.
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the services of %s can't reach each other by name, because %v", p.Group, reason))
 		} else if services > 1 {
 			return Refusal{fmt.Errorf("the services of %s must reach each other by name, but %w. For a local cluster, run `sudo troupe local --all`", p.Group, reason)}

@@ -60,8 +60,8 @@ type Options struct {
 	Content []string
 	// Importing means that the result is only printed, so no volumes are filled.
 	Importing bool
-	// ByFlag means that the file was named with --compose. No override files are added then, and the lenient rules of earlier releases
-	// apply.
+	// ByFlag means that the file was named with --compose. No override files are added then, and a missing network or
+	// a port of Troupe's services causes only a warning.
 	ByFlag bool
 }
 

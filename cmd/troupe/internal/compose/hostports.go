@@ -50,7 +50,7 @@ func (p *Project) checkServicePorts(ctx context.Context, cluster Cluster) (err e
 			continue
 		}
 		conflict := portConflict(one, blocking(hosts[0]), where, hosts[0])
-		if p.options.ByFlag { // Earlier releases have applied such files, whose apps then wait for another host.
+		if p.options.ByFlag { // The app then waits for another host.
 			p.warnOnce(conflict.Error())
 		} else {
 			err = errors.Join(err, conflict)

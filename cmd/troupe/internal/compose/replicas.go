@@ -82,12 +82,9 @@ func (p *Project) checkReplicas(hosts int) (err error) {
 		case hosts > 0 && hosts < replicas && !hadRoom:
 			obstacle = "the cluster has " + count(hosts, "active host")
 		}
-		switch {
-		case obstacle == "":
+		if obstacle == "" {
 			p.note(one.place(), "%s runs each replica on another host, which opens port %s", one.ID, strings.Join(ports, " and "))
-		case p.options.ByFlag: // Earlier releases have applied such files.
-			useServicePorts(one.Fields)
-		default:
+		} else {
 			err = errors.Join(err, fmt.Errorf("%s: each of the %d replicas of %s needs port %s of its host, but %s; use fewer replicas, publish a web app "+
 				"with `expose` and the label TROUPE_DOMAIN, or let HAProxy serve the port with the label HAPROXY_GROUP=external (docs/reference/compose.md)",
 				one.place(), replicas, one.ID, strings.Join(ports, " and "), obstacle))

@@ -18,7 +18,7 @@ import (
 // Table maps each alternative name of a host to the hostname of the host's agent.
 type Table map[string]string
 
-// Read returns the table of a cluster. The table is empty for masters of Mesos or of earlier versions. Errors are ignored, because the
+// Read returns the table of a cluster. The table is empty for masters of Mesos. Errors are ignored, because the
 // command's next request reports them.
 func Read(ctx context.Context, leader cli.Endpoint) (table Table) {
 	if leader.Get(ctx, "/host-names", &table) != nil {

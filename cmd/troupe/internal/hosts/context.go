@@ -163,7 +163,7 @@ func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, mas
 		name = fmt.Sprint(login.Name, "-", number)
 	}
 	err = c.setContext(ctx, name, login.Token, map[string]string{"master": login.Settings["master"], sshSetting: master.Destination})
-	if err != nil && c.setContext(ctx, name, login.Token, login.Settings) != nil { // Hosts with version 0.2.0 have no relay, so try a direct connection.
+	if err != nil {
 		c.selection = nil
 		return errors.Join(err, c.quiet().troupe(ctx, "context", "remove", "--", name))
 	}

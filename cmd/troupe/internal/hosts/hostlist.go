@@ -76,8 +76,7 @@ func (h *host) isServer(record *local.JoinedHost, address string) bool {
 	return h.address == address && (record == nil || h.record == nil || record.Name == h.record.Name || record.Hostname == h.record.Hostname)
 }
 
-// guess describes the host of a node that no record contains: the leader runs version 0.3.0, hasn't seen the node's certificate, or the
-// host has never joined.
+// guess describes the host of a node that no record contains: the leader hasn't seen the node's certificate, or the host has never joined.
 func (l *hostList) guess(h *host, hostname string) {
 	for address, saved := range l.known {
 		if h.address == "" && saved.Name == hostname {

@@ -19,7 +19,7 @@ import (
 
 // host is a host with an agent, a master or both.
 type host struct {
-	// record is the host's identity. It is nil if the host was revoked or has never joined, or if the leader runs an earlier version.
+	// record is the host's identity. It is nil if the host was revoked or has never joined.
 	record *local.JoinedHost
 	// address is the address at which other hosts reach this host, so it is the same on all laptops. name is that of the record, or the address
 	// if the name is unknown.

@@ -51,7 +51,7 @@ func (c Chronos) Plan(ctx context.Context, definitions []map[string]any) ([]Plan
 			return nil, mistakes.Details, nil
 		}
 		if refused.StatusCode == http.StatusNotFound {
-			return nil, nil, fmt.Errorf("%s can't plan changes: it isn't Troupe's Chronos, or is an older version", service.Name())
+			return nil, nil, fmt.Errorf("%s can't plan changes: it isn't Troupe's Chronos", service.Name())
 		}
 		return nil, nil, refusedByChronos(service, err)
 	}

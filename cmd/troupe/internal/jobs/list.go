@@ -193,7 +193,7 @@ func explainJob(status *pb.JobStatus) *explain.Explanation {
 	return e
 }
 
-// explainObstacle adds why a job can't use its offers. Earlier versions of Chronos report only the text, and get no advice.
+// explainObstacle adds why a job can't use its offers.
 func explainObstacle(status *pb.JobStatus, e *explain.Explanation) {
 	subject, advice := "", ""
 	switch status.Obstacle {

@@ -20,7 +20,7 @@ func (o Options) Searches() bool {
 	return (o.Since > 0 || o.NeedsSearch()) && !o.Previous && o.Lines != 0
 }
 
-// NeedsSearch reports whether there are flags that older agents don't support.
+// NeedsSearch reports whether there are flags that agents of Mesos don't support.
 func (o Options) NeedsSearch() bool { return o.Until > 0 || o.Grep != "" || o.Timestamps }
 
 // Check returns an error for invalid flags.
@@ -35,7 +35,7 @@ func (o Options) Check() error {
 }
 
 // Search prints the matching lines of the running and finished tasks that a query selects, in the order of time. It calls
-// current to print the output of the running tasks instead, if agents are too old to search, or after the finished tasks
+// current to print the output of the running tasks instead, if agents of Mesos can't search, or after the finished tasks
 // with --follow.
 func (o Options) Search(ctx context.Context, leader cli.Endpoint, query tasklogs.Query, current func() error) error {
 	query.Grep, query.Lines, query.Finished = o.Grep, int64(max(0, o.Lines)), o.Follow

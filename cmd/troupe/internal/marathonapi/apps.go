@@ -125,7 +125,7 @@ func (c Client) AppsMatching(ctx context.Context, part string) ([]App, error) {
 	return c.apps(ctx, url.Values{"id": {part}})
 }
 
-// AppsOfDomain returns the apps that may serve a domain, with their domains. An earlier Marathon returns all apps.
+// AppsOfDomain returns the apps that may serve a domain, with their domains. The original Marathon returns all apps.
 func (c Client) AppsOfDomain(ctx context.Context, domain string) ([]App, error) {
 	return c.apps(ctx, url.Values{"domain": {domain}}, EmbedDomains)
 }

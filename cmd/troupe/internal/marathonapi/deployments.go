@@ -2,7 +2,6 @@ package marathonapi
 
 import (
 	"context"
-	"net/http"
 	"slices"
 )
 
@@ -82,9 +81,4 @@ func (c Client) Queue(ctx context.Context) ([]QueueItem, error) {
 	var found struct{ Queue []QueueItem }
 	err := c.Get(ctx, "/v2/queue", &found)
 	return found.Queue, err
-}
-
-// ResetDelay ends the launch delay of an app. It fails if no instance is missing.
-func (c Client) ResetDelay(ctx context.Context, id string) error {
-	return c.Call(ctx, http.MethodDelete, "/v2/queue"+escaped(id)+"/delay", nil, nil)
 }

@@ -2,7 +2,6 @@ package marathonapi
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -60,11 +59,8 @@ func (c Client) RenewCertificates(ctx context.Context, id, domain string) ([]Dom
 	}
 	var started struct{ Domains []Domain }
 	err := c.Call(ctx, http.MethodPost, builtin.AppPath(id, suffix), nil, &started)
-	switch rest.StatusOf(err) {
-	case http.StatusConflict:
+	if rest.StatusOf(err) == http.StatusConflict {
 		err = cli.Refused(err)
-	case http.StatusMethodNotAllowed:
-		err = cli.Refused(errors.New("this version of Marathon can't renew certificates on request; upgrade it"))
 	}
 	return started.Domains, err
 }

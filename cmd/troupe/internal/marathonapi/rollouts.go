@@ -16,14 +16,13 @@ import (
 type Rollout struct {
 	Ready, Failures int
 	Abandoned       int // failed instances that aren't replaced
-	NeverHealthy    bool
 	Releases        []struct{ AppID, State, Message, TaskID, Host string }
 	Canaries        []Canaries
 	Pulls           []struct{ Image, Host, TaskID string }
 	PromotionAt     string
 	ClosedPort      string
 	Abort           *Abort
-	// Phase and Reason are the names of values in RolloutRecord. They are empty up to version 0.3.0.
+	// Phase and Reason are the names of values in RolloutRecord.
 	Phase, Reason string
 	// Held contains the instances that keep a former version, even if they restart.
 	Held []struct {

@@ -74,7 +74,7 @@ type VolumeSettings struct {
 	Host  string `json:"host"`
 	Size  int64  `json:"size"` // in MB
 	Empty bool   `json:"empty"`
-	// Only for the volumes of members. Earlier versions reject these fields.
+	// Only for the volumes of members.
 	Confirmed bool `json:"confirmed,omitempty"`
 	WholeSet  bool `json:"wholeSet,omitempty"`
 }

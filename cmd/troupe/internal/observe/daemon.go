@@ -36,7 +36,7 @@ type daemon struct {
 func (d daemon) open(ctx context.Context, method, path string) (io.ReadCloser, error) {
 	body, err := d.endpoint.Open(ctx, method, d.prefix+path, nil)
 	if rest.CodeOf(err) == calls.CodeUnknownPath {
-		return nil, builtin.WithReason(err, d.endpoint.Address+d.prefix+" can't show its actors; upgrade it to Troupe 0.4.0 or later")
+		return nil, builtin.WithReason(err, d.endpoint.Address+d.prefix+" can't show its actors, because it isn't a supported version of Troupe")
 	}
 	return body, err
 }

@@ -41,7 +41,7 @@ func CheckNetwork(ctx context.Context, service cli.Service) error {
 		network, err = networkOf(ctx, leader)
 	}
 	if refused, is := errors.AsType[*cli.HTTPError](err); is && refused.Status == http.StatusNotFound {
-		return fmt.Errorf("%w: its masters have an earlier version", ErrNoNetwork)
+		return fmt.Errorf("%w: its masters aren't Troupe's", ErrNoNetwork)
 	}
 	if err != nil {
 		return fmt.Errorf("can't tell whether the cluster has the network %s: %w", routing.Name, err)

@@ -27,7 +27,7 @@ const maxInactive = 3
 
 // ExplainShortage extends the explanation of a waiting app or job by the quota, other users or drained hosts that hold its resources. A
 // framework sees only offers, so it can't know these causes. allows reports whether the app or job may run on a host. hosts lists its only
-// possible hosts, if they are known. Earlier masters add nothing.
+// possible hosts, if they are known. Masters of Mesos add nothing.
 func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand, allows func(host string) bool, hosts ...string) {
 	isShortage := func(r *explain.Reason) bool { return r.Advice == explain.AddRoom || r.Cause == "no_offers" }
 	lacksHost := func(r *explain.Reason) bool {

@@ -14,7 +14,7 @@ import (
 
 // Masters forget finished tasks, and a new leader knows none. Agents find them on their disks.
 
-// Stored lists the tasks of a query on all agents. A master that is too old is reported as a failure.
+// Stored lists the tasks of a query on all agents. A master of Mesos is reported as a failure.
 func Stored(ctx context.Context, master cli.Endpoint, query tasklogs.Query) (*tasklogs.Found, error) {
 	var hosts []*tasklogs.Host
 	err := master.Get(ctx, "/master"+tasklogs.Path+"?hosts=true", &hosts)

@@ -33,7 +33,7 @@ func listWith(ctx context.Context, leader cli.Endpoint, query string) (*local.Se
 	return list, err
 }
 
-// Logins returns the registries of images for which the secrets have logins, by the name of the secret. Earlier masters report none.
+// Logins returns the registries of images for which the secrets have logins, by the name of the secret.
 func Logins(ctx context.Context, leader cli.Endpoint) (map[string][]string, error) {
 	list, logins := &local.SecretList{}, map[string][]string{}
 	if err := leader.Get(ctx, secretstore.Path+"?registries=true", list); err != nil {
@@ -46,7 +46,7 @@ func Logins(ctx context.Context, leader cli.Endpoint) (map[string][]string, erro
 }
 
 func unsupported(leader cli.Endpoint) error {
-	return cli.NotFound(fmt.Errorf("%s stores no secrets: it isn't a master of Troupe, or is an older version", leader.Name()))
+	return cli.NotFound(fmt.Errorf("%s stores no secrets: it isn't a master of Troupe", leader.Name()))
 }
 
 // Set stores a value, without restarting anything. In the result, Unchanged means that the secret already had it. With

@@ -79,7 +79,7 @@ func DataKey(command *cobra.Command, leader cli.Endpoint, own string) (*secretst
 	}
 	var key bytes.Buffer
 	if err := host.Troupe(ctx, "", &key, command.ErrOrStderr(), "secret", "print-key", masterhost.OwnCluster); err != nil {
-		return nil, fmt.Errorf("read the data key through SSH, which requires hosts with version 0.4.0 or later: %v", err)
+		return nil, fmt.Errorf("read the data key through SSH: %v", err)
 	}
 	return secretstore.ParseKey(key.Bytes())
 }

@@ -102,7 +102,7 @@ func (call invocation) ownGroups() (groups []string, err error) {
 }
 
 // dropForeignAccount ignores an account that is not a group of this cluster, as in a script from another site. The queue decides about all
-// others, also if the master doesn't respond or is too old to know.
+// others, also if the master doesn't respond or belongs to Mesos.
 func (r *request) dropForeignAccount(ctx context.Context, c batchjobs.Client) {
 	group := path.Join("/", r.job.Group)
 	if group == "/" {

@@ -21,14 +21,12 @@ type option struct {
 	class                  class
 	needsValue, takesValue bool
 	valuesWithoutEffect    []string
-	preferred              bool // see preferredOptions
 }
 
 // commandLetters contains the letter that stands for each command in optionTable.
 var commandLetters = map[string]string{"sbatch": "b", "srun": "r", "salloc": "a"}
 
 func optionsOf(command string) (options []option) {
-	preferred := preferredOptions(command)
 	for _, row := range optionTable {
 		for entry := range strings.FieldsSeq(row.entries) {
 			o := option{class: row.class, note: row.note}
@@ -39,7 +37,6 @@ func optionsOf(command string) (options []option) {
 			}
 			o.name, o.valuesWithoutEffect = strings.TrimRight(entry, "[=]"), cli.SplitList(values)
 			o.needsValue, o.takesValue = strings.HasSuffix(entry, "="), o.name != entry
-			o.preferred = slices.Contains(preferred, o.name)
 			if commands == "" || strings.Contains(commands, commandLetters[command]) {
 				options = append(options, o)
 			}
@@ -73,20 +70,13 @@ var errUnsupported = errors.New("is not supported")
 // findOption returns the option with a name. Like getopt, it also accepts an unambiguous prefix.
 func findOption(options []option, name string) (option, error) {
 	var names []string
-	var preferred []option
 	found := option{name: name}
 	for _, o := range options {
 		if o.name == cmp.Or(aliases[name], name) {
 			return o, nil
 		} else if name != "" && strings.HasPrefix(o.name, name) {
 			found, names = o, append(names, "--"+o.name)
-			if o.preferred {
-				preferred = append(preferred, o)
-			}
 		}
-	}
-	if len(preferred) == 1 {
-		return preferred[0], nil
 	}
 	switch len(names) {
 	case 0:

@@ -208,7 +208,8 @@ func TestOptions(t *testing.T) {
 		{"-L matlab\n#SBATCH --unknown value\n#SBATCH -t soon -y", "--hold", "5 options are refused:\nline 2 of the script: the option --licenses is not supported" +
 			"…\nline 3…--unknown…\nline 4…--time=soon: expected…\nline 4…-y…\nthe option --hold…unsupported: true"},
 		{"--ntask 2", "", "can stand for --ntasks, --ntasks-per-node"},
-		{"--cpus=2 --node=3 --mem-per=10 --gpus-per=1 --mail=NONE", "", "3 nodes, 2 CPUs, 20 MB, 1 GPUs…no warning"},
+		{"--cpus-per-t=2 --nodes=3 --mem-per-c=10 --gpus-per-n=1 --mail-t=NONE", "", "3 nodes, 2 CPUs, 20 MB, 1 GPUs…no warning"},
+		{"--cpus=2", "", "it can stand for"},
 		{"-C fast --cluster=other", "", "ignores --constraint (…); --clusters (jobs run in the current cluster)\n"},
 		{"-M troupe -m block", "", "no warning"},
 		{"-m cyclic", "", "--distribution is not supported"},

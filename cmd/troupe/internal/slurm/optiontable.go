@@ -1,7 +1,5 @@
 package slurm
 
-import "strings"
-
 // class is the treatment of an option of sbatch, srun and salloc.
 type class int
 
@@ -62,16 +60,6 @@ var optionTable = []struct {
 var aliases = map[string]string{
 	"cpu_bind": "cpu-bind", "mem_bind": "mem-bind", "tasks-per-node": "ntasks-per-node", "fields": "format", "users": "user",
 	"cluster": "clusters",
-}
-
-// preferredOptions returns the options that a command had in version 0.2.0. An abbreviation that matches only one of them stands for it.
-func preferredOptions(command string) []string {
-	const launch = " error export open-mode output"
-	return strings.Fields(`account chdir comment cpus-per-task dependency exclusive gpus gpus-per-node gres job-name mail-type mem mem-per-cpu
-		nodes ntasks ntasks-per-node partition quiet time version wckey ` + map[string]string{
-		"sbatch": "array kill-on-invalid-dep no-requeue parsable requeue signal wait wrap" + launch,
-		"srun":   "cpu-bind exact exclude input jobid kill-on-bad-exit label mpi nodelist overlap pty unbuffered" + launch,
-	}[command])
 }
 
 // alternatives lists the groups of options that exclude each other. An option from a later source, such as the command line, replaces the

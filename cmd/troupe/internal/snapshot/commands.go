@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
@@ -249,9 +247,7 @@ snapshot has failed to write to the target.`,
 		}
 		end := cli.ShowActivity(func() string { return "pruning the repository" })
 		outcome, err := request(command.Context(), leader, "prune", &snapshots.PruneRepository{})
-		if end(); rest.StatusOf(err) == http.StatusNotFound {
-			return cli.NotFound(errors.New("this cluster prunes only once a day; upgrade its masters"))
-		} else if err != nil {
+		if end(); err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "removed the unused data; expired snapshots: %d\n", outcome.Expired)

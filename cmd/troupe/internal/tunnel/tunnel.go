@@ -188,7 +188,7 @@ func explain(exit error, messages string) error {
 	last = last[strings.LastIndexByte(last, '\n')+1:]
 	// Unless ssh itself has failed, it returns the status of the remote command.
 	if status, ok := errors.AsType[*exec.ExitError](exit); ok && status.ExitCode() > 0 && status.ExitCode() != openssh.Failed {
-		return fmt.Errorf("the host needs Troupe 0.3.0 or later (%s)", last)
+		return fmt.Errorf("the host needs Troupe 0.4.0 or later (%s)", last)
 	}
 	if last == "" {
 		return fmt.Errorf("ssh has exited (%v)", exit)

@@ -10,25 +10,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// This file completes the plan of a Marathon that knows nothing of unlisted apps, such as 0.2.0.
-
-// acceptedWriters returns the removed apps that have a volume or a domain. Marathon 0.2.0 refuses the successors of such apps unless the
-// request names the apps in the parameter writer.
-func acceptedWriters(existing Existing, removed []string) (ids []string, err error) {
-	stored := existing.ByID()
-	for _, id := range removed {
-		app, err := typedApp(stored[id])
-		if err != nil {
-			return nil, err
-		}
-		if len(app.GetContainer().GetVolumes()) > 0 || app.GetLabels()[pb.DomainLabel] != "" {
-			ids = append(ids, id)
-		}
-	}
-	return ids, nil
-}
-
-// withEffects adds the effects on unlisted apps to a plan, as a later Marathon would have done.
+// withEffects adds the effects on unlisted apps to a plan whose request couldn't name them, as Marathon would have done.
 func (p GroupPlan) withEffects(existing Existing, unlisted Unlisted) (_ GroupPlan, err error) {
 	stored := make([]*pb.App, len(existing.Services))
 	for i, service := range existing.Services {
