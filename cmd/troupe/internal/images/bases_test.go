@@ -10,6 +10,9 @@ func TestBuildUsesImage(t *testing.T) {
 		"ARG GIVEN=other\nFROM ${GIVEN}:${TAG:-latest}":    true,
 		"FROM other\nCOPY --from=base /a /a":               true,
 		"FROM other\nRUN --mount=from=base,target=/a true": true,
+		"\ufeffFROM base":                                  true,
+		"# escape=`\nFROM `\n base":                        true,
+		"FROM other\nRUN <<END\nFROM base\nEND":            false,
 		"FROM other AS base\nFROM base":                    false,
 		"# FROM base\nFROM base:2\nCOPY base /":            false,
 	} {
