@@ -1,24 +1,20 @@
 package transport
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/reload"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/pemfile"
 )
 
 // TLS contains the names of PEM files. If it is set, all connections to the port use TLS, including HTTP.
@@ -110,63 +106,20 @@ func (t *TLS) dialing() (*tls.Config, error) {
 		config.CipherSuites = olderCiphers()
 	}
 	if t.Cert != "" || t.Key != "" {
-		own, err := t.own()
+		own, err := pemfile.KeyPair(t.Cert, t.Key)
 		if err != nil {
 			return nil, fmt.Errorf("load certificate %s and key %s: %w", t.Cert, t.Key, err)
 		}
 		config.Certificates = []tls.Certificate{own}
 	}
 	if t.CA != "" {
-		authorities, err := readAuthorities(t.CA)
+		authorities, err := pemfile.Authorities(t.CA)
 		if err != nil {
 			return nil, fmt.Errorf("load certificate authorities: %w", err)
 		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(authorities) {
-			return nil, fmt.Errorf("load certificate authorities: no certificate in %s", t.CA)
-		}
+		config.RootCAs = authorities
 	}
 	return config, nil
-}
-
-// readAuthorities returns the content of a file, or of all files in a directory.
-func readAuthorities(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err != nil || !info.IsDir() {
-		return text.ReadMarked(path)
-	}
-	entries, err := os.ReadDir(path)
-	if err != nil {
-		return nil, err
-	}
-	var all []byte
-	for _, entry := range entries {
-		file := filepath.Join(path, entry.Name())
-		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-			continue
-		}
-		one, err := text.ReadMarked(file)
-		if err != nil {
-			return nil, err
-		}
-		all = append(append(all, one...), '\n')
-	}
-	return all, nil
-}
-
-// own returns the node's certificate.
-func (t *TLS) own() (tls.Certificate, error) {
-	cert, err := text.ReadMarked(t.Cert)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := text.ReadMarked(t.Key)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	if bytes.Contains(key, []byte("ENCRYPTED")) { // in the first line, or in the second line of older formats
-		return tls.Certificate{}, fmt.Errorf("the key is encrypted with a password; save it without one: openssl pkey -in %s -out NEW", t.Key)
-	}
-	return tls.X509KeyPair(cert, key)
 }
 
 // HTTPClient returns a client for the APIs of other nodes, with the same TLS settings as the native protocol. If t is

@@ -217,7 +217,7 @@ func TestRegistryCertificates(t *testing.T) {
 		}
 	}
 	save([]byte("text"))
-	if err := start(t, s, docker("app")); err == nil || !strings.Contains(err.Error(), "ca.crt contains no certificate") {
+	if err := start(t, s, docker("app")); err == nil || !strings.Contains(err.Error(), "ca.crt; expected the PEM format") {
 		t.Errorf("with an invalid file: %v", err)
 	}
 	save(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))

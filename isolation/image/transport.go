@@ -3,7 +3,6 @@ package image
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/pemfile"
 )
 
 // This file contains the layers of the HTTP transport to registries.
@@ -65,22 +65,16 @@ func (c *certified) RoundTrip(request *http.Request) (*http.Response, error) {
 	return current.transport.RoundTrip(request)
 }
 
-func addCertificates(config *tls.Config, paths []string) (err error) {
-	if config.RootCAs, err = x509.SystemCertPool(); err != nil {
-		config.RootCAs = x509.NewCertPool()
-	}
+func addCertificates(config *tls.Config, paths []string) error {
+	config.RootCAs = pemfile.SystemAuthorities()
 	for _, path := range paths {
 		switch filepath.Ext(path) {
 		case ".crt":
-			content, err := os.ReadFile(path)
-			if err != nil {
+			if err := pemfile.AddAuthorities(config.RootCAs, path); err != nil {
 				return err
 			}
-			if !config.RootCAs.AppendCertsFromPEM(content) {
-				return fmt.Errorf("%s contains no certificate in the PEM format", path)
-			}
 		case ".cert":
-			pair, err := tls.LoadX509KeyPair(path, strings.TrimSuffix(path, ".cert")+".key")
+			pair, err := pemfile.KeyPair(path, strings.TrimSuffix(path, ".cert")+".key")
 			if err != nil {
 				return fmt.Errorf("client certificate %s: %w; the name of a CA's certificate must end with .crt", path, err)
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/messages/pemfile"
 )
 
 // This file connects with the line that `troupe invite --client` prints.
@@ -90,7 +91,7 @@ func (f AccessFlags) trustOnly(direct *http.Transport, authority string) error {
 	if *f.certFile == "" {
 		return nil
 	}
-	own, err := tls.LoadX509KeyPair(*f.certFile, *f.keyFile)
+	own, err := pemfile.KeyPair(*f.certFile, *f.keyFile)
 	config.Certificates = []tls.Certificate{own}
 	return err
 }

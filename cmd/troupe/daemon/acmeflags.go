@@ -2,8 +2,6 @@ package daemon
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -74,18 +72,7 @@ func (f *acmeFlags) bindingKey() (string, error) {
 }
 
 func (f *acmeFlags) client() (*http.Client, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	if f.authority != "" {
-		content, err := os.ReadFile(f.authority)
-		if err != nil {
-			return nil, inFlag("acme_ca_file", err)
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(content) {
-			return nil, fmt.Errorf("flag --acme_ca_file: no certificate in %s", f.authority)
-		}
-	}
-	return &http.Client{Transport: transport}, nil
+	return clientTrusting("acme_ca_file", f.authority)
 }
 
 // certifier returns the adapter for the current term of a service.

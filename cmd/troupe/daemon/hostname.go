@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/pemfile"
 )
 
 // nameFile contains the name in this host's record. The services report it instead of the machine's name, which other hosts can share.
@@ -31,7 +32,7 @@ func displayName(otherwise string) string { return cmp.Or(joinedName(), hostname
 func storeName(name string) error { return writeHostFile(nameFile, []byte(name+"\n"), 0o644) }
 
 func hostCertificate() (tls.Certificate, error) {
-	return tls.LoadX509KeyPair(filepath.Join(sslDir, "host.crt"), filepath.Join(sslDir, "host.key"))
+	return pemfile.KeyPair(filepath.Join(sslDir, "host.crt"), filepath.Join(sslDir, "host.key"))
 }
 
 // hostClient returns a client that presents this host's certificate.

@@ -2,8 +2,6 @@ package daemon
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -140,18 +138,7 @@ func (f *balancerFlags) client() (*http.Client, error) {
 }
 
 func (f *balancerFlags) anonymousClient() (*http.Client, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	if f.authority != "" {
-		certificates, err := os.ReadFile(f.authority)
-		if err != nil {
-			return nil, inFlag("marathon_ca_cert", err)
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(certificates) {
-			return nil, fmt.Errorf("flag --marathon_ca_cert: no certificate in %s", f.authority)
-		}
-	}
-	return &http.Client{Transport: transport}, nil
+	return clientTrusting("marathon_ca_cert", f.authority)
 }
 
 // marathonCredential returns nil if there is none.

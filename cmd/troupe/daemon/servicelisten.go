@@ -17,6 +17,7 @@ import (
 
 	clusterapi "github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/pemfile"
 )
 
 // serviceListen configures the API's listeners: HTTP, HTTPS with a keystore, or both.
@@ -110,10 +111,7 @@ func (l *serviceListen) openSecure(e *apiAddress) error {
 // trusted returns the system's CA certificates and those in this host's certificate chain, which other instances use as
 // well.
 func trusted(own *tls.Certificate) *x509.CertPool {
-	pool, err := x509.SystemCertPool()
-	if err != nil {
-		pool = x509.NewCertPool()
-	}
+	pool := pemfile.SystemAuthorities()
 	for _, link := range own.Certificate {
 		if certificate, err := x509.ParseCertificate(link); err == nil {
 			pool.AddCert(certificate)

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/pemfile"
 )
 
 // siteFlags protect the HTTP port of a daemon from pages of other web sites.
@@ -75,7 +76,7 @@ func nodeNames(advertised string, files *transport.TLS) []string {
 	if files == nil {
 		return []string{advertised}
 	}
-	certificate, _ := tls.LoadX509KeyPair(files.Cert, files.Key) // The node reports errors.
+	certificate, _ := pemfile.KeyPair(files.Cert, files.Key) // The node reports errors.
 	return append(certifiedNames(&certificate), advertised)
 }
 
