@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/ulikunitz/xz"
+
+	"github.com/troupe-project/troupe/isolation/internal/untar"
 )
 
 // archives contains the file name extensions of archives. Other files that end with .gz are single compressed files.
@@ -98,18 +100,11 @@ func isTar(archive *os.File) bool {
 }
 
 func extractTar(ctx context.Context, archive io.Reader, to unpacker) error {
-	for entries := tar.NewReader(archive); ; {
-		header, err := entries.Next()
-		if err == io.EOF {
-			return to.finish()
-		}
-		if err != nil {
-			return err
-		}
-		if err := extractTarEntry(ctx, header, entries, to); err != nil {
-			return fmt.Errorf("entry '%s': %w", header.Name, err)
-		}
+	err := untar.Each(archive, func(header *tar.Header, content io.Reader) error { return extractTarEntry(ctx, header, content, to) })
+	if err != nil {
+		return err
 	}
+	return to.finish()
 }
 
 // volumeLabel is the type of the entry that GNU tar creates for --label.
@@ -153,7 +148,7 @@ func extractZip(ctx context.Context, archive *os.File, to unpacker) error {
 	}
 	for _, entry := range reader.File {
 		if err := extractZipEntry(ctx, entry, to); err != nil {
-			return fmt.Errorf("entry '%s': %w", entry.Name, err)
+			return fmt.Errorf("entry %.200q: %w", entry.Name, err)
 		}
 	}
 	return to.finish()

@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/troupe-project/troupe/isolation/internal/untar"
 	"github.com/troupe-project/troupe/messages/images"
 )
 
@@ -65,20 +66,16 @@ func unpackContent(layer io.Reader, folder string) error {
 		return err
 	}
 	defer root.Close()
-	for archive, size := tar.NewReader(layer), int64(0); ; {
-		header, err := archive.Next()
-		if err == io.EOF {
-			break
-		} else if err != nil {
-			return err
-		}
+	var size int64
+	err = untar.Each(layer, func(header *tar.Header, content io.Reader) error {
 		if header.Size < 0 || header.Size > images.MaxContentBytes-size {
 			return fmt.Errorf("its files exceed %d MB", images.MaxContentBytes>>20)
 		}
 		size += header.Size
-		if err := createContent(root, header, archive); err != nil {
-			return fmt.Errorf("%.200q: %w", header.Name, err)
-		}
+		return createContent(root, header, content)
+	})
+	if err != nil {
+		return err
 	}
 	if info, err := root.Lstat(images.ContentPath); err != nil || info.Mode().Type() == os.ModeSymlink {
 		return fmt.Errorf("it has no file or folder /%s", images.ContentPath)

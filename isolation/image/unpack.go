@@ -12,9 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/isolation/host"
-	"github.com/troupe-project/troupe/messages/images"
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/untar"
+	"github.com/troupe-project/troupe/messages/images"
 )
 
 // unpackLayer unpacks a layer to an empty directory. Removed files are converted to the format of overlayfs
@@ -34,7 +36,7 @@ func unpackLayer(layer io.Reader, folder string) error {
 		if err := errors.Join(unix.Chown(".", 0, 0), unix.Chmod(".", 0o755)); err != nil {
 			return err
 		}
-		return (&unpacker{buffer: make([]byte, 128<<10)}).unpack(tar.NewReader(bufio.NewReaderSize(layer, 64<<10)))
+		return (&unpacker{buffer: make([]byte, 128<<10)}).unpack(bufio.NewReaderSize(layer, 64<<10))
 	})
 }
 
@@ -48,18 +50,9 @@ type unpacker struct {
 	undated bool
 }
 
-func (u *unpacker) unpack(layer *tar.Reader) error {
-	for {
-		header, err := layer.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		if err := u.write(header, layer); err != nil {
-			return fmt.Errorf("%s: %w", header.Name, err)
-		}
+func (u *unpacker) unpack(layer io.Reader) error {
+	if err := untar.Each(layer, u.write); err != nil {
+		return err
 	}
 	for _, header := range u.folders {
 		// Later entries can have replaced the directory.

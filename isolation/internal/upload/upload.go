@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	"github.com/troupe-project/troupe/isolation/internal/untar"
 	"github.com/troupe-project/troupe/messages/batch"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -130,17 +131,13 @@ func Extract(archive io.Reader, changed map[string]bool, sandbox string) error {
 	}
 	defer to.Close()
 	var failure error // One file must not cost the others.
-	for entries := tar.NewReader(archive); ; {
-		header, err := entries.Next()
-		switch {
-		case err == io.EOF:
-			return failure
-		case err != nil:
-			return err
-		case changed[path.Join("/", header.Name)]:
-			failure = cmp.Or(failure, create(to, path.Clean(header.Name), header, entries))
+	err = untar.Each(archive, func(header *tar.Header, content io.Reader) error {
+		if changed[path.Join("/", header.Name)] {
+			failure = cmp.Or(failure, create(to, path.Clean(header.Name), header, content))
 		}
-	}
+		return nil
+	})
+	return cmp.Or(err, failure)
 }
 
 // create adds a directory, a link or a regular file, unless its name exists. A file gets its name when it is complete.
