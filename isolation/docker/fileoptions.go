@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	filetext "github.com/troupe-project/troupe/messages/text"
 )
 
 // Options with files on the host. Relative paths start at the sandbox, which is the working directory of the docker
@@ -54,7 +55,7 @@ func (r *request) readPairs(given string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines, err := kvfile.ParseFromReader(bytes.NewReader(content), nil)
+	lines, err := kvfile.ParseFromReader(filetext.NewReader(bytes.NewReader(content)), nil)
 	if err != nil {
 		return nil, errors.New("expected a file with lines of NAME=VALUE") // The original error contains the line, which can be secret.
 	}

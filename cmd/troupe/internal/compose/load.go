@@ -22,6 +22,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/docker/cli/pkg/kvfile"
+
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/text"
@@ -226,16 +228,18 @@ func parseEnvFile(from io.Reader, path string, into map[string]string, lookUp fu
 // parseRawEnvFile reads the format of `docker run --env-file`, which has no quotes and no variables.
 func parseRawEnvFile(from io.Reader, path string, into map[string]string, lookUp func(string) (string, bool)) error {
 	plain, err := readEnvFile(from, path)
-	for line := range strings.Lines(plain) {
-		name, value, isSet := strings.Cut(strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"), "=")
-		if !isSet {
-			value, isSet = lookUp(name)
-		}
-		if isSet && name != "" && name[0] != '#' {
-			into[name] = value
-		}
+	if err != nil {
+		return err
 	}
-	return err
+	pairs, err := kvfile.ParseFromReader(strings.NewReader(plain), lookUp)
+	if err != nil {
+		return fmt.Errorf("%s: expected lines of NAME=VALUE", path) // The original error contains the line, which can be secret.
+	}
+	for _, pair := range pairs {
+		name, value, _ := strings.Cut(pair, "=")
+		into[name] = value
+	}
+	return nil
 }
 
 // substitute replaces the variables in a text, and remembers the values of secrets, so that plans can hide them.
