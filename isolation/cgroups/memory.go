@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // NewMem returns the isolator cgroups/mem. Containers that exceed their memory limit are destroyed, and the framework
@@ -273,5 +274,5 @@ func inMegabytes(bytes uint64) string {
 	if bytes >= 1<<62 {
 		return "unlimited"
 	}
-	return fmt.Sprintf("%dMB", bytes/megabyte)
+	return units.FormatMesosSize(bytes)
 }

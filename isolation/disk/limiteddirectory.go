@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // limitedDirectory is a sandbox or a persistent volume with its own limit.
@@ -58,15 +59,7 @@ func (p *limitedDirectory) enforced() bool {
 
 func (p *limitedDirectory) limitation(used uint64) *container.Limitation {
 	return &container.Limitation{
-		Message: fmt.Sprintf("Disk usage (%s) exceeds quota (%s)", mesosSize(used), mesosSize(p.limit)),
+		Message: fmt.Sprintf("Disk usage (%s) exceeds quota (%s)", units.FormatMesosSize(used), units.FormatMesosSize(p.limit)),
 		Reason:  mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK, Resources: p.resources,
 	}
-}
-
-// mesosSize formats a size for the message of Mesos.
-func mesosSize(bytes uint64) string {
-	if bytes >= megabyte {
-		return fmt.Sprintf("%dMB", bytes/megabyte)
-	}
-	return fmt.Sprintf("%dKB", bytes>>10)
 }

@@ -165,3 +165,11 @@ func ParseTime(text string, day time.Time) (time.Time, error) {
 	}
 	return time.Time{}, fmt.Errorf("invalid time %q: expected a day and a time, such as 2030-01-31 22:00", text)
 }
+
+// FormatMesosSize formats a number of bytes for the messages that Mesos has too. It rounds down to whole KB or MB.
+func FormatMesosSize(bytes uint64) string {
+	if bytes < 1<<20 {
+		return fmt.Sprintf("%dKB", bytes>>10)
+	}
+	return fmt.Sprintf("%dMB", bytes>>20)
+}
