@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -98,7 +99,7 @@ func (w departure) stored(ctx actors.Context, a *Agent, answer *local.Checkpoint
 }
 
 func (w departure) again(ctx actors.Context, a *Agent) {
-	a.storeDeparture(ctx, min(2*w.backoff, storeRetryMax))
+	a.storeDeparture(ctx, backoff.Next(w.backoff, storeRetryMin, storeRetryMax))
 }
 
 // end stops the agent after an error that prevents it from continuing.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -132,7 +133,7 @@ func (w *operationWrite) stored(ctx actors.Context, a *Agent, answer *local.Chec
 }
 
 func (w *operationWrite) again(ctx actors.Context, a *Agent) {
-	a.storeOperation(ctx, w.operation, min(2*w.backoff, storeRetryMax))
+	a.storeOperation(ctx, w.operation, backoff.Next(w.backoff, storeRetryMin, storeRetryMax))
 }
 
 // resourceWrites combines writes of resources and operation results. Each write contains all of them, so requests that
@@ -219,7 +220,7 @@ func (a *Agent) sendOperation(ctx actors.Context, state *mesos.Operation, status
 
 func (a *Agent) operationUpdateRetryDue(ctx actors.Context, msg *local.OperationUpdateRetryDue) {
 	if o := a.operations.Get(string(msg.GetOperationUuid())); o != nil {
-		a.reportOperation(ctx, o, min(2*o.interval, updateRetryMax))
+		a.reportOperation(ctx, o, backoff.Next(o.interval, updateRetryMin, updateRetryMax))
 	}
 }
 

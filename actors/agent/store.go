@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/image"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -163,7 +164,7 @@ func (w *backlogWrite) stored(ctx actors.Context, a *Agent, answer *local.Checkp
 }
 
 func (w *backlogWrite) again(ctx actors.Context, a *Agent) {
-	w.stream.writeBacklog(ctx, a, min(2*w.backoff, storeRetryMax))
+	w.stream.writeBacklog(ctx, a, backoff.Next(w.backoff, storeRetryMin, storeRetryMax))
 }
 
 func (s *updateStream) writeBacklog(ctx actors.Context, a *Agent, backoff time.Duration) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
@@ -392,5 +393,5 @@ func (w *abandonment) again(ctx actors.Context, a *Agent) {
 	if a.isCollected(w.executor) {
 		return
 	}
-	a.storeAbandonment(ctx, &abandonment{w.executor, min(2*w.backoff, storeRetryMax)})
+	a.storeAbandonment(ctx, &abandonment{w.executor, backoff.Next(w.backoff, storeRetryMin, storeRetryMax)})
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -106,7 +107,7 @@ func (w *updateWrite) stored(ctx actors.Context, a *Agent, answer *local.Checkpo
 }
 
 func (w *updateWrite) again(ctx actors.Context, a *Agent) {
-	w.stream.store(ctx, a, min(2*w.backoff, storeRetryMax))
+	w.stream.store(ctx, a, backoff.Next(w.backoff, storeRetryMin, storeRetryMax))
 }
 
 // write appends to the log of a durable stream.
@@ -155,7 +156,7 @@ func (s *updateStream) forward(ctx actors.Context, a *Agent, interval time.Durat
 
 func (a *Agent) statusUpdateRetryDue(ctx actors.Context, msg *local.StatusUpdateRetryDue) {
 	if s := a.streams.Get(taskKey{msg.GetFrameworkId(), msg.GetTaskId()}); s != nil {
-		s.forward(ctx, a, min(2*s.interval, updateRetryMax))
+		s.forward(ctx, a, backoff.Next(s.interval, updateRetryMin, updateRetryMax))
 	}
 }
 
@@ -248,7 +249,7 @@ func (w *acknowledgementWrite) stored(ctx actors.Context, a *Agent, answer *loca
 }
 
 func (w *acknowledgementWrite) again(ctx actors.Context, a *Agent) {
-	w.stream.storeAcknowledgement(ctx, a, min(2*w.backoff, storeRetryMax))
+	w.stream.storeAcknowledgement(ctx, a, backoff.Next(w.backoff, storeRetryMin, storeRetryMax))
 }
 
 // end closes the stream after the acknowledgment of a terminal update. It doesn't wait for the disk. Without the

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -149,7 +150,7 @@ func (a *Alerter) messageSent(ctx actors.Context, sent *alerts.MessageSent) {
 	if sent.Error != "" {
 		ctx.Log().Warn().Str("receiver", sent.Receiver).Str("error", sent.Error).Msg("failed to send a notification")
 		r.failures++
-		r.notBefore = a.uptime + min(checkInterval<<min(r.failures, 10), maxRetryDelay)
+		r.notBefore = a.uptime + backoff.Nth(r.failures, checkInterval, maxRetryDelay)
 		r.record.FailingSince, r.record.Error = cmp.Or(r.record.FailingSince, now), sent.Error
 		if !failed {
 			a.changed(key)

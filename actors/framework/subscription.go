@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -92,7 +93,7 @@ func (f *Framework) subscribe(ctx actors.Context) {
 }
 
 func (f *Framework) retryLater(ctx actors.Context) {
-	f.link.backoff = min(max(2*f.link.backoff, minSubscriptionBackoff), maxSubscriptionBackoff)
+	f.link.backoff = backoff.Next(f.link.backoff, minSubscriptionBackoff, maxSubscriptionBackoff)
 	jittered := time.Duration(float64(f.link.backoff) * (0.5 + f.dice.Float64()))
 	ctx.Cancel(f.link.retry)
 	f.link.retry = ctx.After(jittered, &local.SubscriptionDue{})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -196,7 +197,7 @@ func (f *Framework) reconciliationDue(ctx actors.Context) {
 }
 
 func (f *Framework) reconcileLater(ctx actors.Context) {
-	f.tasks.backoff = min(max(2*f.tasks.backoff, minReconciliationBackoff), maxReconciliationBackoff)
+	f.tasks.backoff = backoff.Next(f.tasks.backoff, minReconciliationBackoff, maxReconciliationBackoff)
 	ctx.Cancel(f.tasks.timer)
 	f.tasks.timer = ctx.After(f.tasks.backoff, &local.ReconciliationDue{})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -135,7 +136,7 @@ func (f *Framework) wantsOffers() bool {
 
 func (f *Framework) watchWaits(ctx actors.Context) {
 	if f.config.WaitsPid != "" {
-		f.waits.pause = min(max(2*f.waits.pause, minWaitsPause), maxWaitsPause)
+		f.waits.pause = backoff.Next(f.waits.pause, minWaitsPause, maxWaitsPause)
 		ctx.After(f.waits.pause, &local.WaitingCheckDue{})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -117,7 +118,7 @@ func (q *Quorum) stepOut(ctx actors.Context, reason string) {
 	q.reportProblem(ctx)
 	// Log after the messages to the other members, because the log file may be on the same disk.
 	ctx.Log().Error().Str("reason", reason).Msg("this master can't participate in the quorum, retrying")
-	q.retry = min(max(2*q.retry, firstRetry), lastRetry)
+	q.retry = backoff.Next(q.retry, firstRetry, lastRetry)
 	ctx.After(q.retry, &local.QuorumRetryDue{})
 	q.tell(ctx)
 }

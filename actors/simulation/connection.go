@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -70,8 +71,8 @@ func (l *link) giveUp(side int, life uint64, reason string) {
 	d := &l.dialers[side]
 	d.trying = false
 	d.failures++
-	backoff := min(firstBackoff<<min(d.failures-1, 16), longestBackoff)
-	d.retry = l.world.now + int64(backoff)/2 + int64(l.world.dice.Float64()*float64(backoff))
+	delay := backoff.Nth(d.failures-1, firstBackoff, longestBackoff)
+	d.retry = l.world.now + int64(delay)/2 + int64(l.world.dice.Float64()*float64(delay))
 	reason = "can't connect to " + l.nodes[1-side].address + ": " + reason
 	for _, what := range d.takeWaiting() {
 		n.undeliverable(what.item, false, reason)

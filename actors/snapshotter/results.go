@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -43,7 +44,7 @@ func (s *Snapshotter) record(ctx actors.Context, subject, problem string, delay 
 		s.store(ctx)
 	}
 	f := cmp.Or(s.failures.Get(subject), &failure{since: ctx.Now().Unix()})
-	f.text, f.retry, f.count = problem, s.uptime+min(delay<<min(f.count, 10), maxRetry), f.count+1
+	f.text, f.retry, f.count = problem, s.uptime+backoff.Nth(f.count, delay, maxRetry), f.count+1
 	f.last = ctx.Now().Unix()
 	s.failures.Set(subject, f)
 	ctx.Log().Warn().Str("subject", subject).Str("reason", problem).Msg("snapshot job failed")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
+	"github.com/troupe-project/troupe/messages/backoff"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -122,7 +123,7 @@ func (o Options) run(ctx context.Context, publish func(Status)) error {
 			o.Log.Warn().Err(err).Msgf("lost membership in the group of %ss, rejoining", o.Kind)
 		}
 		sleep.For(ctx, pause)
-		pause = min(2*pause, lastPause)
+		pause = backoff.Next(pause, firstPause, lastPause)
 	}
 	return nil
 }

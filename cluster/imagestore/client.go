@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/internal/backoff"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/images"
@@ -117,7 +116,7 @@ func (c *Client) RoundTrip(request *http.Request) (*http.Response, error) {
 	if request.URL.Path == images.DistributionPath+"/" { // Clients ask for the scheme of authentication.
 		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, Request: request}, nil
 	}
-	delay := backoff.Delay{Min: retryDelay, Max: maxRetryDelay}
+	delay := sleep.Backoff{Min: retryDelay, Max: maxRetryDelay}
 	for deadline := time.Now().Add(outageTimeout); ; {
 		response, err := c.askAny(request)
 		if err == nil {

@@ -22,8 +22,9 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/transport"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/codec"
-	"github.com/troupe-project/troupe/messages/mesos/v0"
+	v0 "github.com/troupe-project/troupe/messages/mesos/v0"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
 
@@ -299,7 +300,7 @@ func (s *Server) retry(attempt func() error) (err error) {
 		if !sleep.For(s.ctx, pause) {
 			return err
 		}
-		pause = min(2*pause, lastPause)
+		pause = backoff.Next(pause, firstPause, lastPause)
 	}
 	return err
 }

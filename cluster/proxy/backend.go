@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/messages/backoff"
 )
 
 const (
@@ -175,7 +176,7 @@ func (b *backend) probe() {
 			b.log.Info().Str("instance", b.address).Msg("instance accepts connections again")
 			return
 		}
-		if pause = min(2*pause, maxProbeInterval); !os.IsTimeout(err) {
+		if pause = backoff.Next(pause, probeInterval, maxProbeInterval); !os.IsTimeout(err) {
 			pause = probeInterval
 		}
 	}

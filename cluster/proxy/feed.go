@@ -18,9 +18,9 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/troupe-project/troupe/cluster/internal/backoff"
 	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/sleep"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -132,7 +132,7 @@ func (f *Feed) reportNow() {
 
 // follow requests changes until ctx ends. Each request confirms the previous response.
 func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
-	last, failure, delay := &pb.RoutesFetched{}, "", backoff.Delay{Min: minRetryDelay, Max: maxRetryDelay}
+	last, failure, delay := &pb.RoutesFetched{}, "", sleep.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
 	var reported string  // the last report
 	var active time.Time // when it has last changed
 	isNew := func(report url.Values) bool { return report.Encode() != reported || f.served.hasCounts() }

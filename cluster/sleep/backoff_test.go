@@ -1,4 +1,4 @@
-package backoff
+package sleep
 
 import (
 	"testing"
@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-func TestDelayDoublesUntilReset(t *testing.T) {
+func TestBackoffDoublesUntilReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		delay := Delay{Min: time.Second, Max: 4 * time.Second}
+		delay := Backoff{Min: time.Second, Max: 4 * time.Second}
 		for range 2 {
 			for _, limit := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 4 * time.Second} {
 				began := time.Now()

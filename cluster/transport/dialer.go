@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/stack"
 )
 
@@ -66,10 +67,10 @@ const (
 	longestBackoff = 3 * time.Second
 )
 
-// backoff doubles with each failure. It varies randomly by up to half, because otherwise ten thousand agents would
+// retryDelay doubles with each failure. It varies randomly by up to half, because otherwise ten thousand agents would
 // connect to a restarted master at the same instant.
-func backoff(failures int) time.Duration {
-	d := min(firstBackoff<<min(failures-1, 16), longestBackoff)
+func retryDelay(failures int) time.Duration {
+	d := backoff.Nth(failures-1, firstBackoff, longestBackoff)
 	return d/2 + rand.N(d)
 }
 
@@ -147,7 +148,7 @@ func (d *dialer) rest(outdated bool) {
 		return
 	}
 	d.outdated++
-	d.retry = time.Now().Add(backoff(d.outdated))
+	d.retry = time.Now().Add(retryDelay(d.outdated))
 }
 
 // adopt sends the queued messages over a new session or link. Only then does it register the session, so that no
@@ -175,7 +176,7 @@ func (d *dialer) giveUp(cause error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.failures++
-	d.retry = time.Now().Add(backoff(d.failures))
+	d.retry = time.Now().Add(retryDelay(d.failures))
 	d.t.log.Warn().Str("address", d.address).Err(cause).Int("failures", d.failures).Msg("failed to connect to a node")
 	for _, m := range d.takeWaiting() {
 		d.t.undeliverable(m, false, "failed to connect to "+d.address+": "+cause.Error())

@@ -13,6 +13,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/messages/backoff"
 )
 
 // DefaultSessionTimeout is the default of the flag zk_session_timeout.
@@ -332,7 +334,7 @@ func (r *rotation) Next() (server string, closing bool) {
 // backOff waits with exponential backoff and random jitter, so that clients don't reconnect at the same time.
 func (r *rotation) backOff() {
 	pause := r.pause/2 + rand.N(r.pause)
-	r.pause = min(2*r.pause, r.longest)
+	r.pause = backoff.Next(r.pause, firstPause, r.longest)
 	select {
 	case <-r.closing:
 	case <-time.After(pause):

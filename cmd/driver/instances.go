@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
+	"github.com/troupe-project/troupe/messages/backoff"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -102,7 +103,7 @@ func (i *Instance) RunProgram(ctx context.Context, options Options, program sdk.
 		}
 		options.Log.Error().Err(err).Stringer("pause", pause).Msg("instance is unable to lead; rejoining the election after a pause")
 		sleep.For(ctx, pause)
-		pause = min(2*pause, lastPause)
+		pause = backoff.Next(pause, firstPause, lastPause)
 	}
 }
 

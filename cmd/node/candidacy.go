@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
+	"github.com/troupe-project/troupe/messages/backoff"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -59,7 +60,7 @@ func (c *candidacy) run(ctx context.Context) {
 		if errors.Is(err, errUnableToLead) {
 			c.options.Log.Error().Err(err).Stringer("pause", pause).Msg("standby after a failure; rejoining the election after a pause")
 			err = c.rest(ctx, pause)
-			pause = min(2*pause, lastFailurePause)
+			pause = backoff.Next(pause, firstFailurePause, lastFailurePause)
 		}
 		if err != nil && ctx.Err() == nil {
 			c.node.end(fmt.Errorf("join the election at %s: %w", c.agreement, err))

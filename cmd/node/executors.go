@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/libprocess"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/node/internal/sockets"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/durable"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -123,7 +124,7 @@ const (
 // await returns the container of an executor and its first process; 0: it doesn't run. An executor can connect before the
 // agent has recorded or recovered these, and would exit after a refusal.
 func (v *executorVerifier) await(ctx context.Context, name executorName) (*mesos.ContainerID, int) {
-	for began, pause := time.Now(), executorPoll; ; pause = min(2*pause, 10*executorPoll) {
+	for began, pause := time.Now(), executorPoll; ; pause = backoff.Next(pause, executorPoll, 10*executorPoll) {
 		id, recovered := v.container(name.framework, name.executor)
 		limit := unknownExecutorWait
 		if id != nil {

@@ -25,6 +25,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/troupe-project/troupe/messages/backoff"
 )
 
 // callTimeout is the time limit of a call. Plugins can format disks.
@@ -85,7 +87,8 @@ func (p *Plugin) awaitReady(ctx context.Context) error {
 // retry repeats a call with exponential backoff, and returns its last error.
 func (p *Plugin) retry(ctx context.Context, method string, call func() (again bool, err error)) error {
 	deadline := time.Now().Add(retryTimeout)
-	for delay := 20 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
+	for attempt := 0; ; attempt++ {
+		delay := backoff.Nth(attempt, 20*time.Millisecond, 2*time.Second)
 		again, err := call()
 		if err == nil {
 			return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -121,7 +122,8 @@ func (c *Containerizer) inspectExec(ctx context.Context, id string) (found clien
 
 // awaitExec inspects a command until done returns true.
 func (c *Containerizer) awaitExec(ctx context.Context, id string, done func(client.ExecInspectResult) bool) (client.ExecInspectResult, error) {
-	for wait := time.Millisecond; ; wait = min(2*wait, retryInterval) {
+	for attempt := 0; ; attempt++ {
+		wait := backoff.Nth(attempt, time.Millisecond, retryInterval)
 		found, err := c.inspectExec(ctx, id)
 		if err != nil || done(found) {
 			return found, err

@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -216,7 +217,7 @@ func (i *cni) scheduleRetry(name string, retryInterval time.Duration) {
 		switch {
 		case i.scheduled[name] != r: // Replaced or canceled.
 		case err != nil:
-			i.scheduleRetry(name, min(2*retryInterval, maxRetryInterval))
+			i.scheduleRetry(name, backoff.Next(retryInterval, i.retryInterval, maxRetryInterval))
 		default:
 			delete(i.scheduled, name)
 			i.Log.Info().Str("container", name).Msg("cleaned up the network of a terminated container after earlier failures")

@@ -29,11 +29,11 @@ type demand struct {
 	// home is the ID of the agent that the next instance prefers; see noteHome.
 	home string
 
-	missing  int // number of tasks to launch
-	since    time.Time
-	offers   placement.Tally
-	attempts attempts // to preempt other instances
-	backoff           // only for instances
+	missing     int // number of tasks to launch
+	since       time.Time
+	offers      placement.Tally
+	attempts    attempts // to preempt other instances
+	launchDelay          // only for instances
 }
 
 // purpose is the kind of tasks that a demand is for.

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
-// backoff is the state of an app that waits for the end of a delay, usually after failed tasks.
-type backoff struct {
+// launchDelay is the state of an app that waits for the end of a delay, usually after failed tasks.
+type launchDelay struct {
 	delay  time.Duration // last delay; 0 if nothing has failed
 	until  time.Time     // shown to clients; the end is determined by a timer
 	pause  uint64        // number of delays, used to ignore outdated timers
@@ -35,7 +35,7 @@ func (i *instance) ranFor(s *framework.Session, d time.Duration) bool {
 }
 
 // failedRecently reports whether the tasks that replaced failed ones haven't run long enough yet.
-func (b *backoff) failedRecently(s *framework.Session) bool {
+func (b *launchDelay) failedRecently(s *framework.Session) bool {
 	return b.delay > 0 && s.Now().Sub(b.until) < viable
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/backoff"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -109,7 +110,7 @@ func (r *run) hasRetries() bool {
 func (m *Marathon) retryRelease(s *framework.Session, r *run, failure string) {
 	r.record.Run.Active, r.adopted = false, false
 	m.setRunState(s, r, runWaiting, "it is retried after a failure: "+failure)
-	s.After(min(time.Second<<min(r.record.Launches-1, 4), maxRetryDelay), r.due(pb.RunDue_RETRY))
+	s.After(backoff.Nth(r.record.Launches-1, time.Second, maxRetryDelay), r.due(pb.RunDue_RETRY))
 }
 
 // isTolerated reports whether a release has failed without effect on its deployment.

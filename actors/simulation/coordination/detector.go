@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/simulation"
 )
@@ -87,7 +88,7 @@ func (d *detector) askAgain(ctx actors.Context, after time.Duration) {
 // askNext asks the next member of the service.
 func (d *detector) askNext(ctx actors.Context) {
 	d.services = append(d.services[1:len(d.services):len(d.services)], d.services[0])
-	d.retry = min(max(2*d.retry, firstRetry), lastRetry)
+	d.retry = backoff.Next(d.retry, firstRetry, lastRetry)
 	d.askAgain(ctx, d.retry)
 }
 

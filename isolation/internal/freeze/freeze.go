@@ -16,6 +16,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/troupe-project/troupe/messages/backoff"
 )
 
 // Errors of Do.
@@ -179,7 +181,8 @@ func (p *pause) isIntact() bool {
 
 // await polls until done returns true.
 func await(ctx context.Context, done func() bool) error {
-	for delay := 200 * time.Microsecond; !done(); delay = min(2*delay, 5*time.Millisecond) {
+	for attempt := 0; !done(); attempt++ {
+		delay := backoff.Nth(attempt, 200*time.Microsecond, 5*time.Millisecond)
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

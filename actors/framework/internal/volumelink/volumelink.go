@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -64,7 +65,7 @@ func (l *Link) Receive(s *framework.Session, msg actors.Message) *wire.VolumesSy
 	switch {
 	case !isResponse:
 		if l.waiting && !l.due && (!l.patient || l.backoff > 0) {
-			l.backoff = min(2*max(l.backoff, responseTimeout), maxBackoff)
+			l.backoff = backoff.Next(l.backoff, 2*responseTimeout, maxBackoff)
 		}
 		l.timer, l.waiting, l.due = 0, false, true
 		return nil

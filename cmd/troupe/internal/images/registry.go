@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/images"
 )
@@ -97,7 +98,7 @@ func (r repository) putManifest(ctx context.Context, reference string, mediaType
 // retry repeats an attempt after errors of the network and during failovers, as long as it makes progress.
 func retry(ctx context.Context, attempt func() (advanced bool, err error)) error {
 	var deadline time.Time
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	for failures := 0; ; failures++ {
 		advanced, err := attempt()
 		if advanced || deadline.IsZero() {
 			deadline = time.Now().Add(cli.FailoverTime)
@@ -105,7 +106,7 @@ func retry(ctx context.Context, attempt func() (advanced bool, err error)) error
 		if err == nil || !isTemporary(err) || time.Now().After(deadline) {
 			return err
 		}
-		if !sleep.For(ctx, pause) {
+		if !sleep.For(ctx, backoff.Nth(failures, 50*time.Millisecond, time.Second)) {
 			return context.Cause(ctx)
 		}
 	}

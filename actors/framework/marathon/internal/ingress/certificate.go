@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/messages/backoff"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -142,7 +143,7 @@ func (c *certificate) nextOrder() time.Time {
 	if failure.GetTemporary() {
 		first, limit = temporaryInterval, orderInterval
 	}
-	return failure.GetTime().AsTime().Add(min(first<<min(failure.GetRepetitions(), 10), limit))
+	return failure.GetTime().AsTime().Add(backoff.Nth(failure.GetRepetitions(), first, limit))
 }
 
 // isThrottled reports whether the authority has asked for a pause that hasn't ended.
@@ -263,7 +264,7 @@ func (c *certificate) record(now time.Time, result *pb.CertificateTended) {
 		// The new certificate is already due for renewal, so this host's clock or that of the authority is wrong.
 		c.next = now.Add(orderInterval)
 	default:
-		c.pause = min(max(2*c.pause, minRetry), maxRetry)
+		c.pause = backoff.Next(c.pause, minRetry, maxRetry)
 		c.next = now.Add(c.pause)
 	}
 }
