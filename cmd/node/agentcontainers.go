@@ -150,7 +150,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
 	containerizer.HostPorts, containerizer.Images = options.Network.HostPorts, files.Images
 	finders = append(finders, containerizer.MountTroubles)
-	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() }, containerizer.VolumeTroubles, containerizer.DeviceTroubles)
+	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() })
 	volumes.Exists, volumes.Processes = containerizer.Exists, containerizer.Processes
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err
@@ -159,23 +159,13 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if config.ContainersPid, err = n.open("containers", recovery); err != nil {
 		return opened, nil, err
 	}
-	if config.ChecksPid, err = n.open("checks", check.NewAdapterIn(checkedContainers{containerizer, volumes})); err != nil {
+	if config.ChecksPid, err = n.open("checks", check.NewAdapter(containerizer, volumes.Paused)); err != nil {
 		return opened, nil, err
 	}
 	if dockerContainerizer != nil {
 		finders = append(finders, missingEngine(dockerContainerizer.Ping))
 	}
 	return containers{containerizer, volumes, transfers, finders, collector, config.GetSwitchUser(), store.Foreign, recovery, describe(isolation)}, metered, nil
-}
-
-// checkedContainers is the containerizer for health checks, which ignore the pauses for copies of volumes.
-type checkedContainers struct {
-	*containerizers.Composing
-	volumes *volume.Mounts
-}
-
-func (c checkedContainers) Paused(id *mesos.ContainerID, since time.Time) bool {
-	return c.volumes.Paused(id, since)
 }
 
 // nestedSandboxes returns a function that reports the sandboxes of nested containers to the agent; nil: the agent

@@ -15,6 +15,7 @@ import (
 // adapter handles RunCheck messages.
 type adapter struct {
 	containers Containers
+	paused     Paused
 	images     *imageChecks
 }
 
@@ -25,7 +26,12 @@ type Containers interface {
 	NetworkOf(*mesos.ContainerID) string
 	// Visit prepares a command inside a container. The result is nil if the task runs in the host's namespaces.
 	Visit(*mesos.ContainerID, *mesos.CommandInfo) (*container.Visit, error)
+	// Status returns false for a container that no longer runs.
+	Status(*mesos.ContainerID) (*mesos.ContainerStatus, bool)
 }
+
+// Paused reports whether a container has been paused for a copy of its volumes at any time since the given one.
+type Paused func(id *mesos.ContainerID, since time.Time) bool
 
 // Runner extends Containers for containerizers that run commands in containers themselves, such as Docker.
 type Runner interface {
@@ -36,8 +42,10 @@ type Runner interface {
 	RunCommand(context.Context, *local.RunCheck) *local.CheckCompleted
 }
 
-// NewAdapterIn returns the adapter "checks" of an agent. It runs probes inside the containers of the tasks.
-func NewAdapterIn(containers Containers) actors.Adapter { return adapter{containers, &imageChecks{}} }
+// NewAdapter returns the adapter "checks" of an agent. It runs probes inside the containers of the tasks.
+func NewAdapter(containers Containers, paused Paused) actors.Adapter {
+	return adapter{containers, paused, &imageChecks{}}
+}
 
 func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	if order, ok := msg.(*local.RunCheck); ok {
@@ -61,17 +69,14 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 
 // runUnpaused runs a probe while the container isn't paused for a copy of its volumes, and repeats it if a pause interrupts it.
 func (a adapter) runUnpaused(ctx context.Context, order *local.RunCheck) *local.CheckCompleted {
-	containers, pausable := a.containers.(interface {
-		Paused(id *mesos.ContainerID, since time.Time) bool
-	})
 	const attempts = 3 // Continuous backups must not hide an unhealthy task.
 	for attempt := 1; ; attempt++ {
-		for pausable && containers.Paused(order.GetContainerId(), time.Now()) {
+		for a.paused(order.GetContainerId(), time.Now()) {
 			time.Sleep(20 * time.Millisecond)
 		}
 		began := time.Now()
 		result := run(ctx, order, a.containers)
-		if !pausable || attempt == attempts || !containers.Paused(order.GetContainerId(), began) {
+		if attempt == attempts || !a.paused(order.GetContainerId(), began) {
 			return result
 		}
 	}
@@ -79,13 +84,10 @@ func (a adapter) runUnpaused(ctx context.Context, order *local.RunCheck) *local.
 
 // hasEnded reports whether it is known that a container no longer runs.
 func (a adapter) hasEnded(id *mesos.ContainerID) bool {
-	containers, ok := a.containers.(interface {
-		Status(*mesos.ContainerID) (*mesos.ContainerStatus, bool)
-	})
-	if !ok || id == nil {
+	if id == nil {
 		return false
 	}
-	_, runs := containers.Status(id)
+	_, runs := a.containers.Status(id)
 	return !runs
 }
 

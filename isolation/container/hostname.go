@@ -1,7 +1,6 @@
 package container
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -14,7 +13,8 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// namedFile exists in the runtime directory of a container that has passed withHostname, unlike those of earlier versions.
+// namedFile exists in the runtime directory of a container that has passed withHostname. An agent of 0.4.0 that recovers
+// a container without it gives the container's ID to the later instances of its app.
 const namedFile = "named"
 
 // lacksHostname reports whether a container with persistent volumes would be named after its ID.
@@ -41,15 +41,4 @@ func (ct *container) withHostname(order *local.LaunchContainer) (*local.LaunchCo
 		order.Container.Hostname = &name
 	}
 	return order, host.WriteFile(ct.directory.file(namedFile), nil, 0o600)
-}
-
-// keepHostname gives the name of a recovered container of an earlier version to the next instances of its app.
-func (ct *container) keepHostname(ctx context.Context) {
-	if ct.hasEnded() || !lacksHostname(ct.order) || ct.directory.has(namedFile) {
-		return
-	}
-	options := &ct.containerizer.options
-	if err := options.Volumes.KeepHostname(ctx, ct.order, ct.id.GetValue()); err != nil {
-		options.Log.Error().Err(err).Str("container", ct.key).Msg("failed to store the host name of a container; restart the agent before its app restarts")
-	}
 }

@@ -120,11 +120,8 @@ type Launch struct {
 	Spec *shim.Spec
 	// Parent is the first process of the parent container, whose namespaces can be joined, or 0 if there is none.
 	Parent int
-	// Image reads the files of the container's image. It is set together with Spec.Root.
-	Image interface {
-		// ReadFile returns nil if the file is missing.
-		ReadFile(container *mesos.ContainerID, name string) []byte
-	}
+	// ReadImageFile returns a file of the container's image, or nil if it is missing. It is set together with Spec.Root.
+	ReadImageFile func(name string) []byte
 }
 
 // SetVariable sets an environment variable of the command, and replaces an existing value.

@@ -115,7 +115,6 @@ func (c *Containerizer) recoverSelected(ctx context.Context, known func(found []
 		}
 		switch {
 		case wanted[ct.key]:
-			ct.keepHostname(ctx)
 			recovered = append(recovered, &local.RecoveredContainer{
 				ContainerId: ct.id, Pid: ct.status().GetExecutorPid(), NetworkInfos: ct.networks, CgroupInfo: c.marks(ct.id)})
 		case ct.isStandalone() || isFromAPI && wanted[Key(Outermost(ct.id))]:

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -43,10 +42,6 @@ type Composing struct {
 	pending    pending
 	audit      imageAudit
 	digests    digestWatch
-	// withHostDevices are the recovered containers that may have the host's device files.
-	withHostDevices atomic.Pointer[[]*local.LaunchContainer]
-	// withVolumes are the recovered containers whose volumes may not be mounted.
-	withVolumes atomic.Pointer[[]*local.LaunchContainer]
 }
 
 // New combines the containerizers. The argument docker is nil if the agent doesn't support Docker containers.
@@ -195,8 +190,6 @@ func (s *Composing) Remove(id *mesos.ContainerID) error {
 func (s *Composing) Recover(ctx context.Context, known []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
 	recovered, err := s.Containerizer.Recover(ctx, known)
 	s.noteRecovered(recovered)
-	s.noteWritableVolumes(recovered)
-	s.noteConfined(recovered)
 	if err != nil || s.docker == nil {
 		return recovered, err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/client"
 
@@ -57,7 +58,8 @@ func userNetwork(a *agent) {
 	if infos := status.GetNetworkInfos(); len(infos) != 1 || infos[0].GetName() != "office" || len(infos[0].GetIpAddresses()) != 1 {
 		a.t.Fatalf("networks %v", infos)
 	}
-	checks := check.NewAdapterIn(containerAccess{a.Containerizer, status.GetExecutorPid()})
+	paused := func(*mesos.ContainerID, time.Time) bool { return false }
+	checks := check.NewAdapter(containerAccess{a.Containerizer, status.GetExecutorPid()}, paused)
 	probe := func(order *local.RunCheck) *local.CheckCompleted {
 		taker := responseReceiver{answers: make(chan actors.Message, 1)}
 		order.ContainerId = server.GetContainerId()

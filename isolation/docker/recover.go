@@ -44,7 +44,6 @@ func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID)
 		c.mu.Unlock()
 		switch {
 		case !orphan:
-			ct.keepHostname(ctx)
 			recovered = append(recovered, &local.RecoveredContainer{
 				ContainerId: ct.id, Pid: ct.recoveredPID(inspecting), NetworkInfos: ct.state.networks()})
 		case !c.options.KeepOrphans:

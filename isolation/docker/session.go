@@ -290,7 +290,7 @@ type state struct {
 	Network   string   `json:"network,omitempty"`
 	// Rotation contains the limits of the output files.
 	Rotation []rotate.Limits `json:"rotation,omitempty"`
-	// Hostname is missing in the states of versions up to 0.1.0.
+	// Hostname is only for agents of 0.4.0, which otherwise give the container's ID to the later instances of its app.
 	Hostname string `json:"hostname,omitempty"`
 }
 

@@ -93,7 +93,7 @@ func (l linux) Shape(ctx context.Context, launch *container.Launch) error {
 	// These mounts come first, so that volumes and other isolators can replace them.
 	spec := launch.Spec
 	spec.Root, spec.Overlay = root.Directory, root.Overlay
-	launch.Image = l.Images
+	launch.ReadImageFile = func(name string) []byte { return l.Images.ReadFile(launch.Order.GetContainerId(), name) }
 	sandbox := shim.Mount{Source: spec.Sandbox, Target: l.SandboxDirectory, Flags: syscall.MS_BIND}
 	// A /proc mounted for a PID namespace would cover the protected one of kernelMounts, which shows the same
 	// processes.

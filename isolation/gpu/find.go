@@ -167,7 +167,7 @@ func registerLibraries(launch *container.Launch, driver []File) error {
 		return nil
 	}
 	file := File{filepath.Join(launch.Spec.Directory, "ld.so.cache"), extended}
-	content := extendCache(launch.Image.ReadFile(launch.Order.GetContainerId(), cache), paths)
+	content := extendCache(launch.ReadImageFile(cache), paths)
 	if err := errors.Join(os.WriteFile(file.Host, content, 0o644), os.Chmod(file.Host, 0o644)); err != nil {
 		return fmt.Errorf("add the driver to the cache of the dynamic loader: %w", err)
 	}

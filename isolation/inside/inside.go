@@ -105,42 +105,6 @@ func (c Container) Open(name string) (file *os.File, err error) {
 	return file, err
 }
 
-// IsInImage reports whether an absolute path exists in the container's own root file system, rather than in a mount on it.
-func (c Container) IsInImage(name string) bool {
-	root, _, err := c.open(name)
-	if err != nil {
-		return false
-	}
-	defer root.Close()
-	fd, err := inroot.Open(int(root.Fd()), name, inroot.How{})
-	if err != nil {
-		return false
-	}
-	defer unix.Close(fd)
-	same, known := inSameMount(int(root.Fd()), fd, "")
-	return same && known
-}
-
-// SharesWritable reports whether an absolute path is the host's own file, on a mount on which root can change its mode.
-func (c Container) SharesWritable(name string) bool {
-	root, _, err := c.open(name)
-	if err != nil {
-		return false
-	}
-	defer root.Close()
-	fd, err := inroot.Open(int(root.Fd()), name, inroot.How{})
-	if err != nil {
-		return false
-	}
-	defer unix.Close(fd)
-	var own, hosts unix.Stat_t
-	var mount unix.Statfs_t
-	if unix.Fstat(fd, &own) != nil || unix.Stat(name, &hosts) != nil || unix.Fstatfs(fd, &mount) != nil {
-		return false
-	}
-	return own.Dev == hosts.Dev && own.Ino == hosts.Ino && mount.Flags&unix.ST_RDONLY == 0
-}
-
 // inSameMount compares a directory with a file, which is the descriptor itself if name is empty. Linux reports the mounts
 // of files since version 5.8.
 func inSameMount(directory, at int, name string) (same, known bool) {

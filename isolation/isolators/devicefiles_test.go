@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/containerizers"
-	"github.com/troupe-project/troupe/isolation/inside"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -50,29 +49,6 @@ func TestDeviceFilesOfHostAreProtected(t *testing.T) {
 			if result := runCheck(runner, joined, &mesos.CommandInfo{Value: &command}, 0); result.GetExitStatus() != 0 || result.GetError() != "" {
 				t.Errorf("a check with %q: %v", change, result)
 			}
-		}
-	}
-}
-
-// The agent recognizes a container that has the host's /dev/null on a writable mount, as those of version 0.1.0 do.
-func TestSharedDeviceFileIsFound(t *testing.T) {
-	t.Parallel()
-	builtIn := newBuiltInEngine(t)
-	image := builtIn.registry.Push("devices:1", testImage(t, v1.Config{}))
-	runner := containerizers.New(builtIn.Containerizer, nil, nil, false)
-	for _, mode := range []mesos.Volume_Mode{0, mesos.Volume_RO, mesos.Volume_RW} {
-		order := shellOrder(builtIn.Work, fmt.Sprint("mode", int(mode)), image, "sleep 1000")
-		file := "/dev/null"
-		if mode != 0 { // A folder stands for the device, which a test must not expose.
-			file = t.TempDir()
-			order.Container.Volumes = []*mesos.Volume{{HostPath: &file, ContainerPath: &file, Mode: &mode}}
-		}
-		if _, err := builtIn.Start(order); err != nil {
-			t.Fatal(err)
-		}
-		pid, err := runner.FirstProcess(t.Context(), order.GetContainerId())
-		if got := (inside.Container{PID: int(pid)}).SharesWritable(file); err != nil || got != (mode == mesos.Volume_RW) {
-			t.Errorf("with the mode %v: %t, %v", mode, got, err)
 		}
 	}
 }

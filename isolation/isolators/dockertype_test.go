@@ -186,7 +186,8 @@ func (a answers) Send(_ actors.PID, msg actors.Message) { a.sent <- msg }
 // runCheck runs a command check in a container, like an executor.
 func runCheck(containers check.Containers, in *local.LaunchContainer, command *mesos.CommandInfo, timeout time.Duration) *local.CheckCompleted {
 	executor := answers{sent: make(chan actors.Message, 1)}
-	check.NewAdapterIn(containers).Receive(executor, actors.PID{}, &local.RunCheck{
+	paused := func(*mesos.ContainerID, time.Time) bool { return false }
+	check.NewAdapter(containers, paused).Receive(executor, actors.PID{}, &local.RunCheck{
 		ContainerId: in.GetContainerId(), Sandbox: in.GetSandbox(), User: in.GetUser(), TimeoutNanos: int64(timeout),
 		Probe: &local.RunCheck_Command{Command: command},
 	})

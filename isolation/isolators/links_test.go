@@ -178,9 +178,6 @@ func TestLinksInImage(t *testing.T) {
 				if running.Write("/dev/null", "", 0o644, strings.NewReader("")) == nil {
 					t.Error("a device was replaced")
 				}
-				if running.IsInImage("/to/volume") || !running.IsInImage("/to/copy") && kind != "dangling" {
-					t.Error("a volume and a folder of the image are not distinguished")
-				}
 				return outputOf(order, "stdout") + fmt.Sprintln(written, readIn(running, marker+"/tmpfs/new"), readIn(running, "/to/copy/seed"))
 			}
 			got, want := observe(nil, builtIn.Work), observe(oracle, work)

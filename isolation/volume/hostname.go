@@ -23,7 +23,7 @@ import (
 // Programs such as RabbitMQ find their files by the host name. The only instance of an app with a named volume therefore
 // always has the same one, which is derived from the app's ID.
 //
-// Agents up to version 0.1.0 used the ID of the container. If the agent recovers such a container, it stores this name in
+// Agents up to version 0.1.0 used the ID of the container. Agents up to 0.4.0 that recovered such a container stored this name in
 // the volume's file "hostnames", and the app keeps it. Archives of the volume contain the file in a comment.
 
 const (
@@ -121,33 +121,4 @@ func KeptHostnames(byDirectory map[string]*resources.Resource) (all []*local.Kep
 		return cmp.Or(cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.App, b.App))
 	})
 	return all
-}
-
-// KeepHostname makes Hostname return the name of a running container for the later instances of its app. It ignores the
-// containers of other tasks. Calls must not overlap.
-func (m *Mounts) KeepHostname(ctx context.Context, order *local.LaunchContainer, hostname string) (err error) {
-	flat, _, isInstance := strings.Cut(order.GetTaskId().GetValue(), ".instance-") // Earlier versions don't set Mount.Sole.
-	for _, volume := range order.GetContainer().GetVolumes() {
-		if mount, ok := namedvolume.MountOf(volume); ok && isInstance {
-			err = errors.Join(err, m.keepHostname(ctx, mount.ID, "/"+strings.ReplaceAll(flat, "_", "/"), hostname))
-		}
-	}
-	return err
-}
-
-func (m *Mounts) keepHostname(ctx context.Context, id, app, hostname string) error {
-	directory, r, err := m.Find(ctx, id)
-	if err != nil || !namedvolume.Reserved(r) {
-		return err
-	}
-	names, _, err := readHostnames(directory)
-	if err != nil || names.ByApp[app] == hostname {
-		return err
-	}
-	names.ByApp[app] = hostname
-	content, _ := json.Marshal(names) // It contains only strings and a number.
-	if _, err := decodeHostnames(content); err != nil {
-		return err
-	}
-	return durable.WriteFile(filepath.Join(directory, hostnamesFile), content, 0o600)
 }

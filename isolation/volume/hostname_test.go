@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/isolation/volume"
-	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -42,12 +41,9 @@ func TestHostnameDependsOnlyOnTheApp(t *testing.T) {
 
 func TestKeptHostnameMovesWithTheArchive(t *testing.T) {
 	a := newAgent(t)
-	task := func(id string) *local.LaunchContainer {
-		return &local.LaunchContainer{TaskId: &mesos.TaskID{Value: &id}, Container: instanceOf("", "a")}
-	}
 	must(t, a.attach(t.Context(), "1", namedvolume.Mount{ID: "a"}, nil, func(*os.Root) error { return nil }))
-	must(t, a.KeepHostname(t.Context(), task("mq.instance-1"), "first"), a.KeepHostname(t.Context(), task("shop_tool.instance-2"), "second"),
-		a.KeepHostname(t.Context(), task("mq.run-3"), "third"))
+	const kept = `{"format": 1, "byApp": {"/mq": "first", "/shop/tool": "second"}}`
+	must(t, os.WriteFile(filepath.Join(a.directory, "a/hostnames"), []byte(kept), 0o600))
 	a.checkHostname(t, instanceOf("/mq", "b", "a"), "first")
 	a.checkHostname(t, instanceOf("/other", "a"), "other-.*")
 

@@ -2,8 +2,7 @@ package dockerrun
 
 import "strings"
 
-// unsetVariable lists the variables of the image that a container doesn't get, separated by commas. It is a variable, and
-// not the parameter env, because earlier agents refuse that parameter.
+// unsetVariable lists the variables of the image that a container doesn't get, separated by commas. Stored definitions contain it.
 const unsetVariable = "TROUPE_UNSET_VARIABLES"
 
 // Unset returns the names of the image's variables that an environment removes. It can't remove its own ones.

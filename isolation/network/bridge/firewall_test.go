@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
@@ -242,8 +241,7 @@ func TestRoutesOfVPN(t *testing.T) {
 	}
 }
 
-// The number of rules doesn't depend on the number of containers. Entries of containers that are gone are removed, and so
-// are the tables of earlier releases.
+// The number of rules doesn't depend on the number of containers. Entries of containers that are gone are removed.
 func TestOneTable(t *testing.T) {
 	neighbor(t, "other", "198.51.100")
 	chains := func() string {
@@ -255,7 +253,6 @@ func TestOneTable(t *testing.T) {
 	}
 	start(t, "first", 31000)
 	before := chains()
-	command(t, fmt.Sprintf("nft add table ip troupe-%.8x", sha256.Sum256([]byte("second/eth0"))))
 	command(t, "nft 'add element ip troupe ports { tcp . 31001 : 172.30.0.1 . 80 }'")
 	start(t, "second", 31001)
 	start(t, "same port", 31001)

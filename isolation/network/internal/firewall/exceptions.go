@@ -140,39 +140,3 @@ func commentOf(r *nftables.Rule) string {
 	comment, _ := userdata.GetString(r.UserData, userdata.TypeComment)
 	return comment
 }
-
-func formerTable(id, on string) string { return prefix + "-" + hash(id, on)[:16] }
-
-// hasTable returns true unless a table is known to be missing.
-func hasTable(name string) bool {
-	var tables []*nftables.Table
-	err := withConnection(func(conn *nftables.Conn) (err error) {
-		tables, err = conn.ListTablesOfFamily(nftables.TableFamilyIPv4)
-		return err
-	})
-	return err != nil || slices.ContainsFunc(tables, func(t *nftables.Table) bool { return t.Name == name })
-}
-
-// removeFormerRules removes what releases up to 9d8de443 created for a container: its own table, and rules in other
-// firewalls with the table's name as comment.
-func removeFormerRules(id, on string) error {
-	conn, err := nftables.New()
-	if err != nil {
-		return err
-	}
-	former, err := conn.ListTableOfFamily(formerTable(id, on), nftables.TableFamilyIPv4)
-	if err != nil {
-		return nil
-	}
-	conn.DelTable(former)
-	if err := conn.Flush(); err != nil {
-		return fmt.Errorf("remove the nftables table %s: %w", former.Name, err)
-	}
-	return forFirewalls(conn, func(_ *nftables.Chain, rules []*nftables.Rule) {
-		for _, r := range rules {
-			if commentOf(r) == former.Name {
-				conn.DelRule(r)
-			}
-		}
-	})
-}

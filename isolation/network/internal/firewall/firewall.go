@@ -111,17 +111,9 @@ func Add(added ...Container) error {
 	if onlyAdds && len(added) == 1 && changeElements(Container{}, added[0]) == nil {
 		updateRelays()
 		redirectFlows(added)
-		if !hasTable(formerTable(added[0].ID, added[0].Interface)) {
-			return nil
-		}
-	} else if err := repair(); err != nil {
-		return err
+		return nil
 	}
-	var err error
-	for _, c := range added {
-		err = errors.Join(err, removeFormerRules(c.ID, c.Interface))
-	}
-	return err
+	return repair()
 }
 
 // Update is like Add, but faster if only the ports of a container have changed.
@@ -155,7 +147,7 @@ func Remove(id, on string) error {
 		updateRelays()
 		return nil
 	}
-	return errors.Join(removeFormerRules(id, on), repair())
+	return repair()
 }
 
 func validate(containers []Container) error {
