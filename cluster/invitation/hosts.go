@@ -105,16 +105,6 @@ func (h *Hosts) IsRevoked(certificate *x509.Certificate) bool {
 	return at > 0 && Issued(certificate).Unix() <= at
 }
 
-func (d Directory) joinedFile() string { return filepath.Join(string(d), "joined") }
-
-// Joined returns the names of the hosts that this master knows, with their addresses. Earlier versions use this file
-// instead of the shared list.
-func (d Directory) Joined() (map[string]string, error) {
-	all := map[string]string{}
-	err := read(d.joinedFile(), &all)
-	return all, err
-}
-
 func (d Directory) revokedFile() string { return filepath.Join(string(d), "revoked") }
 
 // readRevoked returns the revoked hosts, with the time in seconds.

@@ -223,14 +223,12 @@ func (b slowBody) Read([]byte) (int, error) {
 // A client that sends its request slowly doesn't keep others from joining.
 func TestSlowClient(t *testing.T) {
 	s := &Server{Directory: Directory(t.TempDir()), Log: zerolog.Nop()}
-	for _, method := range []string{http.MethodPost, http.MethodPut} {
-		slow := slowBody{make(chan struct{}), make(chan struct{})}
-		go s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(method, Path, slow))
-		<-slow.reading
-		if !s.one.TryLock() {
-			t.Fatalf("%s: a slow client holds the lock", method)
-		}
-		s.one.Unlock()
-		close(slow.end)
+	slow := slowBody{make(chan struct{}), make(chan struct{})}
+	go s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, Path, slow))
+	<-slow.reading
+	if !s.one.TryLock() {
+		t.Fatal("a slow client holds the lock")
 	}
+	s.one.Unlock()
+	close(slow.end)
 }

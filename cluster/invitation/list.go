@@ -104,7 +104,7 @@ func (l list) digest() string {
 	sum := sha256.New()
 	for _, host := range l.sorted() {
 		fmt.Fprintf(sum, "%q %q %q %d %d %d %d\n", host.Name, host.Hostname, host.Address, host.Kind, host.Joined, host.Revoked, len(host.Tokens))
-		if host.DisplayName != "" || host.Removed > 0 || host.Agent != nil { // Other entries have the digest of earlier versions.
+		if host.DisplayName != "" || host.Removed > 0 || host.Agent != nil { // Masters of 0.4.0 must compute the same digest.
 			fmt.Fprintf(sum, "%q %d %q %d\n", host.DisplayName, host.Removed, host.Agent.GetId(), host.Agent.GetRevision())
 		}
 		if host.Services != nil {

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -292,11 +291,12 @@ func TestStoredFormats(t *testing.T) {
 			if outcome, err := s.Revoke(t.Context(), "alice"); err != nil || !isClient(outcome.Hosts[0]) {
 				t.Errorf("the client: %v, %v", outcome, err)
 			}
-			joined, _ := s.directory.Joined()
-			if names := slices.Sorted(maps.Keys(joined)); !slices.Equal(names, []string{"alice", "host2", "host2_2", "host3"}) {
-				t.Errorf("an earlier version finds %v", names)
-			}
 			all, err := s.restarted().current()
+			for _, name := range []string{"alice", "host2", "host2_2", "host3"} {
+				if all[name].GetJoined() == 0 {
+					t.Errorf("the rewritten list lacks %s", name)
+				}
+			}
 			agent := &local.JoinedHost_Agent{Id: "S2", Hostname: "10.0.0.2", Revision: 3}
 			hasRecords := all["host2"].Label() == "db_2" && proto.Equal(all["host2"].GetAgent(), agent) && all["host3"].GetRemoved() == 1790000000 &&
 				slices.Equal(all["host2"].Services.GetAddresses(), []string{"10.0.0.2:5050"})

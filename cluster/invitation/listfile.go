@@ -1,7 +1,6 @@
 package invitation
 
 import (
-	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -16,8 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 )
 
-// listFormat must be increased if older versions could misinterpret the file. They ignore the displayed name, the removal and the agent of an
-// entry, so these fields are part of format 1, and a master can still be downgraded.
+// listFormat must be increased if older versions could misinterpret the file.
 const listFormat = 1
 
 // listFile is the content of a master's copy of the list.
@@ -73,7 +71,7 @@ func (s *Server) merge(hosts ...*local.JoinedHost) (list, error) {
 		if err := write(s.listPath(), listFile{listFormat, all.sorted()}); err != nil {
 			return nil, err
 		}
-		if err := s.noteAll(all); err != nil {
+		if err := s.removeJoined(); err != nil {
 			return nil, err
 		}
 	}
@@ -89,8 +87,8 @@ func (s *Server) current() (list, error) {
 	return s.merge()
 }
 
-// readList returns the copy, together with the hosts that only the files of earlier versions contain. stored is the
-// digest of the copy without them.
+// readList returns the copy, together with this host and the hosts that only other files contain. stored is the digest of the copy
+// without them.
 func (s *Server) readList() (all list, stored string, err error) {
 	file := listFile{Format: listFormat}
 	if err := read(s.listPath(), &file); err != nil {
@@ -106,38 +104,18 @@ func (s *Server) readList() (all list, stored string, err error) {
 		}
 	}
 	stored = all.digest()
-	joined, err := s.Joined()
-	if err != nil {
-		return nil, "", err
-	}
 	revocations, err := s.readRevoked()
 	if err != nil {
 		return nil, "", err
 	}
-	isOfOtherAuthority := map[string]bool{}
-	for _, host := range file.Hosts {
-		isOfOtherAuthority[host.GetName()] = host.GetAuthority() != authority
-	}
 	for name, at := range revocations {
 		all.merge(&local.JoinedHost{Name: name, Hostname: name, Revoked: at, Authority: authority})
 	}
-	// These files don't show whether a revoked host has joined again. It may have, so its name stays taken.
-	add := func(name, address string, kind local.JoinedHost_Kind) {
-		if all[name].GetJoined() == 0 {
-			all.merge(&local.JoinedHost{Name: name, Hostname: name, Address: address, Kind: kind, Joined: revocations[name] + 1, Authority: authority})
-		}
-	}
-	for name, address := range joined {
-		switch {
-		case isOfOtherAuthority[name]:
-		case address == "":
-			add(name, "", local.JoinedHost_CLIENT)
-		default:
-			add(name, address, local.JoinedHost_AGENT_OR_MASTER)
-		}
+	if err := s.addJoined(all, file); err != nil {
+		return nil, "", err
 	}
 	if own := s.ownCertificate(); own != nil && HolderOf(own) != own.Subject.CommonName {
-		add(HolderOf(own), addressIn(own), local.JoinedHost_FIRST_MASTER)
+		s.addMissing(all, HolderOf(own), addressIn(own), local.JoinedHost_FIRST_MASTER)
 		// A master that gets a new address issues its own certificate, instead of joining again.
 		if known, issued := all[HolderOf(own)], Issued(own).Unix(); hasAccess(known) && known.Address != addressIn(own) && issued >= known.Joined {
 			moved := proto.CloneOf(known)
@@ -148,15 +126,13 @@ func (s *Server) readList() (all list, stored string, err error) {
 	return all, stored, nil
 }
 
-// noteAll updates the file of earlier versions, so that they can revoke each host after a downgrade.
-func (d Directory) noteAll(all list) error {
-	joined := map[string]string{}
-	for name, host := range all {
-		if host.Joined > 0 && host.Kind != local.JoinedHost_FIRST_MASTER {
-			joined[name] = host.Address
-		}
+// addMissing adds a host for which the list has no join. If it was revoked, it may have joined again, so its name stays taken.
+func (s *Server) addMissing(all list, name, address string, kind local.JoinedHost_Kind) {
+	if known := all[name]; known.GetJoined() == 0 {
+		all.merge(&local.JoinedHost{
+			Name: name, Hostname: name, Address: address, Kind: kind, Joined: known.GetRevoked() + 1, Authority: s.authorityID(),
+		})
 	}
-	return write(d.joinedFile(), joined)
 }
 
 // ownCertificate returns the certificate of this master's host; nil if the directory has none.
@@ -190,19 +166,4 @@ func addressIn(certificate *x509.Certificate) string {
 // Issued returns the time at which the authority issued a certificate.
 func Issued(certificate *x509.Certificate) time.Time {
 	return certificate.NotBefore.Add(clockDifference)
-}
-
-// unlisted returns entries for the connected hosts that the list lacks. They joined at a master of an earlier version,
-// which may be lost.
-func (s *Server) unlisted(all list, connected []*x509.Certificate) (hosts []*local.JoinedHost) {
-	for _, certificate := range connected {
-		name, issued := certificate.Subject.CommonName, Issued(certificate).Unix()
-		if known := all[name]; name != firstCertificate && validName().MatchString(name) && !hasAccess(known) && issued > known.GetRevoked() {
-			hosts = append(hosts, &local.JoinedHost{
-				Name: name, Hostname: cmp.Or(known.GetHostname(), name), Address: addressIn(certificate), Kind: local.JoinedHost_AGENT_OR_MASTER,
-				Joined: issued, Authority: s.authorityID(),
-			})
-		}
-	}
-	return hosts
 }

@@ -34,7 +34,7 @@ type Cluster interface {
 	// Exclude ends the connections of revoked hosts to this master. The leader also closes their tunnels.
 	Exclude(ctx context.Context, hosts []*local.JoinedHost) error
 	// Store writes the list to the leader's registry, and reports whether it is stored there. A registry without a list
-	// gets one only with begin, and after the upgrade of all masters, because earlier versions can't read it.
+	// gets one only with begin.
 	Store(ctx context.Context, hosts []*local.JoinedHost, begin bool) (bool, error)
 }
 
@@ -96,9 +96,6 @@ func statusOf(err error) int {
 	return http.StatusServiceUnavailable
 }
 
-// isOutdated reports whether the error is the response of a master that doesn't know the shared list.
-func isOutdated(err error) bool { return statusOf(err) == http.StatusNotFound }
-
 // serveMaster handles a request of another master, or of root on a master's host.
 func (s *Server) serveMaster(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost || r.TLS == nil || !hmac.Equal([]byte(r.Header.Get("Authorization")), []byte(s.authorization())) {
@@ -148,17 +145,18 @@ type Master struct {
 func (s *Server) master(address string) Master { return Master{s.Hosts, s.cluster().Client(), address} }
 
 func (m Master) post(ctx context.Context, path string, request, response any) error {
-	return m.send(ctx, http.MethodPost, path, m.Hosts.authorization(), request, response)
+	return m.send(ctx, path, m.Hosts.authorization(), request, response)
 }
 
-// send makes a request in JSON. A nil response ignores the body.
-func (m Master) send(ctx context.Context, method, path, authorization string, request, response any) error {
+// send makes a POST request in JSON. A nil response ignores the body.
+func (m Master) send(ctx context.Context, path, authorization string, request, response any) error {
 	body, err := json.Marshal(request) // The handlers expect null instead of an empty body.
 	if err != nil {
 		return err
 	}
-	master := rest.Client{HTTP: m.Client, URL: "https://" + m.Address, Header: http.Header{"Authorization": {authorization}}, Limit: mostListBytes}
-	_, err = master.Call(ctx, method, path, body, response)
+	header := http.Header{"Authorization": {authorization}}
+	master := rest.Client{HTTP: m.Client, URL: "https://" + m.Address, Header: header, Limit: mostListBytes}
+	_, err = master.Call(ctx, http.MethodPost, path, body, response)
 	if refused := rest.Refusal(err); refused != nil {
 		return &refusal{refused.StatusCode, refused.Text()}
 	}
@@ -251,9 +249,6 @@ func (s *Server) Synchronize(ctx context.Context) error {
 func (s *Server) exchangeWith(ctx context.Context, leader Master, all list) error {
 	var theirs exchange
 	err := leader.post(ctx, mergePath, exchange{Digest: all.digest()}, &theirs)
-	if isOutdated(err) {
-		return nil
-	}
 	if err == nil && len(theirs.Hosts) > 0 {
 		all, err = s.merge(theirs.Hosts...)
 	}
@@ -310,15 +305,12 @@ func (s *Server) claim(ctx context.Context, request claim) (*local.JoinedHost, e
 		return s.grantClaim(ctx, request)
 	}
 	all, err := s.merge()
-	if err == nil { // The leader may not know the hosts that joined here before the upgrade yet.
+	if err == nil { // The leader may not know the hosts that only this master's files contain.
 		err = s.exchangeWith(ctx, s.master(leader), all)
 	}
 	var host *local.JoinedHost
 	if err == nil {
 		err = s.master(leader).post(ctx, claimPath, request, &host)
-	}
-	if isOutdated(err) { // Until the leader is upgraded, each master decides by its own copy.
-		return s.addHost(ctx, request)
 	}
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ const renamePath = Path + "/rename"
 
 // Rename stores the hostname of the host whose certificate the client has, and returns the name that users see from now on.
 func Rename(ctx context.Context, client *http.Client, master, hostname string) (displayed string, err error) {
-	err = Master{Client: client, Address: master}.send(ctx, http.MethodPost, renamePath, "", hostname, &displayed)
+	err = Master{Client: client, Address: master}.send(ctx, renamePath, "", hostname, &displayed)
 	return displayed, err
 }
 

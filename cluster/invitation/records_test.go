@@ -131,8 +131,8 @@ func TestServicesBelongToCertificates(t *testing.T) {
 	bind(b)
 }
 
-// A master of an earlier version returns entries without the fields that it doesn't know.
-func TestEarlierMastersEraseNothing(t *testing.T) {
+// The stored entries of earlier releases lack some fields.
+func TestEarlierEntriesEraseNothing(t *testing.T) {
 	earlier := &local.JoinedHost{Name: "a", Joined: 3, Revoked: 2}
 	whole := &local.JoinedHost{Name: "a", Joined: 3, Revoked: 2, Removed: 2, DisplayName: "db", Agent: &local.JoinedHost_Agent{Id: "S1", Revision: 1}}
 	whole = withServices(whole, []string{"10.0.0.1:5050"})

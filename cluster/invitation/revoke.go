@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -29,7 +28,7 @@ const sharedAccess = "root there still has all permissions, through the masters'
 // ErrUnknownHost means that no host or client has a name.
 var ErrUnknownHost = errors.New("unknown host")
 
-// Is implements errors.Is. A master of an earlier version returns 404 for each path, so an unknown host has another status.
+// Is implements errors.Is. An unknown host has another status than an unknown path.
 func (r *refusal) Is(target error) bool {
 	return target == ErrUnknownHost && r.status == http.StatusGone
 }
@@ -152,8 +151,7 @@ func (s *Server) inviteClient(ctx context.Context, client *local.JoinedHost) (ou
 // delivery is the result of sending revocations to one master.
 type delivery struct {
 	exchange
-	outdated bool
-	err      error
+	err error
 }
 
 // spread applies revocations at all masters. A host can renew its certificate until the first delivery has ended the invitations.
@@ -186,11 +184,10 @@ func (s *Server) deliverToAll(ctx context.Context, masters []string, hosts []*lo
 	}
 	ctx, cancel := context.WithTimeout(ctx, masterTimeout)
 	defer cancel()
-	leader, _ := s.cluster().Leader()
 	deliveries := make([]delivery, len(masters))
 	var sending sync.WaitGroup
 	for i, address := range masters {
-		sending.Go(func() { deliveries[i] = s.deliver(ctx, address, address == leader, own.Digest, hosts) })
+		sending.Go(func() { deliveries[i] = s.deliver(ctx, address, own.Digest, hosts) })
 	}
 	sending.Wait()
 	stored, closed := own.Stored, own.Leads
@@ -204,8 +201,6 @@ func (s *Server) deliverToAll(ctx context.Context, masters []string, hosts []*lo
 			warnings = append(warnings, fmt.Sprintf("master %s receives the revocation when it can reach the leader again: %v", masters[i], one.err))
 		case one.err != nil:
 			errs = append(errs, fmt.Errorf("master %s still accepts %s; run this command again: %w", masters[i], describe(hosts), one.err))
-		case one.outdated && one.Leads && !isClient(hosts[0]):
-			warnings = append(warnings, "the leading master runs an earlier version, so the host's agent stays connected until `troupe drain --mark_gone`")
 		}
 	}
 	if !closed {
@@ -214,41 +209,11 @@ func (s *Server) deliverToAll(ctx context.Context, masters []string, hosts []*lo
 	return warnings, errors.Join(errs...)
 }
 
-func (s *Server) deliver(ctx context.Context, address string, leads bool, digest string, hosts []*local.JoinedHost) (result delivery) {
-	master := s.master(address)
+func (s *Server) deliver(ctx context.Context, address, digest string, hosts []*local.JoinedHost) (result delivery) {
 	request := exchange{Digest: digest, Hosts: hosts, Stored: true, Revokes: true}
-	if result.err = master.post(ctx, mergePath, request, &result.exchange); isOutdated(result.err) {
-		result.outdated, result.Leads, result.err = true, leads, s.deliverToOutdated(ctx, master, leads, hosts)
-	} else if result.err == nil && len(result.Hosts) > 0 {
+	result.err = s.master(address).post(ctx, mergePath, request, &result.exchange)
+	if result.err == nil && len(result.Hosts) > 0 {
 		_, result.err = s.merge(result.Hosts...)
 	}
 	return result
-}
-
-// deliverToOutdated makes the requests with which earlier versions revoke hosts.
-func (s *Server) deliverToOutdated(ctx context.Context, master Master, leads bool, hosts []*local.JoinedHost) error {
-	shared, err := s.readShared()
-	if err != nil {
-		return err
-	}
-	revocations, err := s.readRevoked()
-	if err != nil {
-		return err
-	}
-	basic := http.Request{Header: http.Header{}}
-	basic.SetBasicAuth(shared.Principal, shared.Secret)
-	authorization := basic.Header.Get("Authorization")
-	if err := master.send(ctx, http.MethodPut, Path, authorization, revocations, nil); err != nil || !leads {
-		return err
-	}
-	for _, host := range hosts {
-		if isClient(host) {
-			continue
-		}
-		query := url.Values{"hostname": {host.Name}, "ip": {host.Address}}
-		if err := master.send(ctx, http.MethodPost, "/network/revoke?"+query.Encode(), authorization, nil, nil); err != nil && !isOutdated(err) {
-			return fmt.Errorf("close the tunnel: %w", err)
-		}
-	}
-	return nil
 }

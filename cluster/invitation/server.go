@@ -113,9 +113,9 @@ type request struct {
 
 // Membership contains what a host needs to be part of the cluster.
 type Membership struct {
-	// Name identifies the host in its principals and for `troupe revoke`; empty from masters of earlier versions.
+	// Name identifies the host in its principals and for `troupe revoke`.
 	Name string `json:"name,omitempty"`
-	// DisplayName is the name that users see; empty from masters of earlier versions.
+	// DisplayName is the name that users see.
 	DisplayName string `json:"display_name,omitempty"`
 	// Hostname is the name of the new host if the masters can resolve it, otherwise its address.
 	Hostname string `json:"hostname"`
@@ -154,8 +154,8 @@ type Server struct {
 	latest    atomic.Pointer[list]
 }
 
-// ServeHTTP handles Path: GET returns the authority's certificate, and POST the files for a host with a valid token. A
-// master of an earlier version adds revoked hosts with PUT. The paths below Path are for Master.
+// ServeHTTP handles Path: GET returns the authority's certificate, and POST the files for a host with a valid token.
+// The paths below Path are for Master.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == renamePath {
 		s.serveRename(w, r)
@@ -165,12 +165,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveMaster(w, r)
 		return
 	}
-	switch r.Method {
-	case http.MethodGet:
+	if r.Method == http.MethodGet {
 		http.ServeFile(w, r, filepath.Join(string(s.Directory), "ca.crt"))
-		return
-	case http.MethodPut:
-		s.addRevoked(w, r)
 		return
 	}
 	var asked request
@@ -270,32 +266,4 @@ func (s *Server) sharedCredential() ([]byte, error) {
 
 func (s *Server) readShared() (*access.Credential, error) {
 	return access.ReadCredential(s.Credential, s.Log)
-}
-
-// addRevoked adds the hosts that were revoked on a master of an earlier version. The masters share a credential.
-func (s *Server) addRevoked(w http.ResponseWriter, r *http.Request) {
-	var hosts map[string]int64
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, mostBytes)).Decode(&hosts); err != nil {
-		http.Error(w, "expected a list of revoked hosts", http.StatusBadRequest)
-		return
-	}
-	s.one.Lock()
-	own, err := s.readShared()
-	s.one.Unlock()
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	name, secret, _ := r.BasicAuth()
-	if !access.NewCredentials(*own).Check(name, secret) {
-		http.Error(w, "expected the credential of a master's host", http.StatusForbidden)
-		return
-	}
-	var entries []*local.JoinedHost
-	for name, at := range hosts {
-		entries = append(entries, &local.JoinedHost{Name: name, Hostname: name, Revoked: at, Authority: s.authorityID()})
-	}
-	if _, err := s.mergeCopy(r.Context(), exchange{Hosts: entries}); err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-	}
 }

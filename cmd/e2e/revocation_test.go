@@ -218,7 +218,7 @@ func TestRevocationInRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	master.kill(syscall.SIGKILL)
-	for _, name := range []string{"hosts", "joined", "revoked"} {
+	for _, name := range []string{"hosts", "revoked"} {
 		if err := os.Remove(filepath.Join(string(c.folders[master]), name)); err != nil {
 			t.Fatal(err)
 		}

@@ -105,7 +105,7 @@ With --update, a host whose name has changed keeps its record and its principal.
 		if err != nil {
 			return err
 		}
-		if member.Name != "" && member.Name != name && (certificate.Leaf == nil || member.Name != invitation.HolderOf(certificate.Leaf)) {
+		if member.Name != name && (certificate.Leaf == nil || member.Name != invitation.HolderOf(certificate.Leaf)) {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the name %s is taken, so this host is %s for `troupe revoke`, with the principal root@%[2]s.troupe\n",
 				name, cli.Printable(member.Name))
 		}
