@@ -41,17 +41,11 @@ type Client struct {
 	Leader func(context.Context) (string, error)
 }
 
-// ForTask returns a value to the agent of a task that may use it.
-func (c Client) ForTask(ctx context.Context, request TaskRequest) ([]byte, error) {
-	value, _, err := c.ForTaskWithTime(ctx, request)
-	return value, err
-}
-
 // ChangedHeader in a response of ValuesPath contains the time of the secret's last change, in nanoseconds since 1970.
 const ChangedHeader = "Troupe-Secret-Changed"
 
-// ForTaskWithTime also returns the time in ChangedHeader; 0 if the master has an earlier version.
-func (c Client) ForTaskWithTime(ctx context.Context, request TaskRequest) (value []byte, changed int64, err error) {
+// ForTask returns a value to the agent of a task that may use it, with the time in ChangedHeader.
+func (c Client) ForTask(ctx context.Context, request TaskRequest) (value []byte, changed int64, err error) {
 	body, _ := json.Marshal(request) // It has only texts.
 	value, header, err := c.call(ctx, http.MethodPost, ValuesPath, body)
 	changed, _ = strconv.ParseInt(header.Get(ChangedHeader), 10, 64)
@@ -116,7 +110,7 @@ func (c Client) call(ctx context.Context, method, path string, body []byte) (ans
 	case refused == nil:
 		return nil, nil, refuse(http.StatusServiceUnavailable, "no response from a leading master: %v", err)
 	case rest.CodeOf(err) == calls.CodeUnknownPath:
-		return nil, nil, refuse(http.StatusNotImplemented, "the leading master stores no secrets, because it has an earlier version")
+		return nil, nil, refuse(http.StatusNotImplemented, "the leading master stores no secrets, because it is one of Apache Mesos")
 	default:
 		return nil, nil, &Error{refused.StatusCode, refused.Text()}
 	}

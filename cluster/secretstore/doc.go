@@ -3,7 +3,7 @@
 // The leading master has a Store for its term. Agents and services reach it with a Client:
 //
 //	store := secretstore.New(askRegistrar, secretstore.Protection{File: "/etc/troupe/ssl/ca.key"})
-//	info, err := store.Set(ctx, "shop/db", value, "alice")
+//	info, err := store.Set(ctx, nil, "shop/db", value, "alice")
 //	value, err = store.Get(ctx, "shop/db")
 //
 // Values are encrypted before they become messages, so actors, recordings, the registry and backups never contain them.

@@ -14,7 +14,7 @@ func TestGroupLeavesRoomForOthers(t *testing.T) {
 	s := lead(t, registry.NewMemory(), Protection{File: keyFile(t, "a")})
 	who := rights.Levels(map[string]rights.Level{"/shop": rights.Deployer, "/blog": rights.Deployer})
 	store := func(name string, letter byte, size int) error {
-		_, err := s.SetAs(t.Context(), who, name, bytes.Repeat([]byte{letter}, size), "ci")
+		_, err := s.Set(t.Context(), who, name, bytes.Repeat([]byte{letter}, size), "ci")
 		return err
 	}
 	for _, test := range []struct {

@@ -135,16 +135,12 @@ func (s *Store) find(name string) (*local.StoredSecret, error) {
 
 // Get returns the current value of a secret.
 func (s *Store) Get(ctx context.Context, name string) ([]byte, error) {
-	value, _, err := s.GetWithTime(ctx, name)
+	value, _, err := s.GetForRevision(ctx, name, "", "")
 	return value, err
 }
 
-// GetWithTime also returns the time of the last change, in nanoseconds since 1970.
-func (s *Store) GetWithTime(ctx context.Context, name string) (value []byte, changed int64, err error) {
-	return s.GetForRevision(ctx, name, "", "")
-}
-
-// GetForRevision is like GetWithTime, but prefers the value that a revision of a group has prepared.
+// GetForRevision is like Get, but prefers the value that a revision of a group has prepared. It also returns the time of the last change,
+// in nanoseconds since 1970.
 func (s *Store) GetForRevision(ctx context.Context, name, group, key string) (value []byte, changed int64, err error) {
 	value, err = locked(ctx, s, func() ([]byte, error) {
 		secret, err := s.find(name)
@@ -168,7 +164,7 @@ func (s *Store) GetForRevision(ctx context.Context, name, group, key string) (va
 	return value, changed, err
 }
 
-// Supersede makes a secret count as changed now if a restore has undone the change at this time, which is from GetWithTime.
+// Supersede makes a secret count as changed now if a restore has undone the change at this time, which is from GetForRevision.
 func (s *Store) Supersede(ctx context.Context, name string, changed int64) error {
 	_, err := locked(ctx, s, func() (any, error) {
 		if secret := s.secrets[name]; secret == nil || secret.ChangedNanos >= changed {
@@ -182,16 +178,12 @@ func (s *Store) Supersede(ctx context.Context, name string, changed int64) error
 }
 
 // Set stores a new value, and keeps the current one for Rollback. It drops all prepared values, which is its only effect for the current value.
-func (s *Store) Set(ctx context.Context, name string, value []byte, author string) (*local.SecretInfo, error) {
-	return s.SetAs(ctx, nil, name, value, author)
-}
-
-// SetAs is like Set, but also applies the limits of groups to a user with these permissions.
-func (s *Store) SetAs(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error) {
+// It applies the limits of groups to a user with the permissions who; nil has no limits.
+func (s *Store) Set(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error) {
 	return s.set(ctx, who, name, value, author, false)
 }
 
-// Correct is like SetAs for a current value that has never worked. Rollback then restores the value before that one.
+// Correct is like Set for a current value that has never worked. Rollback then restores the value before that one.
 func (s *Store) Correct(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error) {
 	return s.set(ctx, who, name, value, author, true)
 }

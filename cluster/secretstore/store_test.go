@@ -57,7 +57,7 @@ func keyFile(t *testing.T, content string) string {
 
 func set(t *testing.T, s *Store, name, value string) *local.SecretInfo {
 	t.Helper()
-	info, err := s.Set(t.Context(), name, []byte(value), "alice")
+	info, err := s.Set(t.Context(), nil, name, []byte(value), "alice")
 	if err != nil {
 		t.Fatalf("set %s: %v", name, err)
 	}
@@ -149,7 +149,7 @@ func TestNewKeyFile(t *testing.T) {
 	for _, file := range []string{former, next} {
 		expect(t, lead(t, entries, Protection{File: file}), "db", "one")
 	}
-	_, err := lead(t, registry.NewMemory(), Protection{}).Set(t.Context(), "db", nil, "")
+	_, err := lead(t, registry.NewMemory(), Protection{}).Set(t.Context(), nil, "db", nil, "")
 	expectRefusal(t, err, http.StatusConflict, "--secrets_key")
 }
 
@@ -160,14 +160,14 @@ func TestLostDataKey(t *testing.T) {
 	set(t, s, "shop/db", "one")
 	set(t, s, ".acme/account", "key")
 	s = lead(t, entries, Protection{File: keyFile(t, "b")})
-	_, err := s.Set(t.Context(), "shop/db", []byte("two"), "")
+	_, err := s.Set(t.Context(), nil, "shop/db", []byte("two"), "")
 	expectRefusal(t, err, http.StatusConflict, "import-key")
 	expectRefusal(t, s.ResetKey(t.Context()), http.StatusConflict, "the secret shop/db")
 	if err := s.Delete(t.Context(), "shop/db"); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{".acme/account", "shop/db"} {
-		_, err = s.Set(t.Context(), name, []byte("another"), "")
+		_, err = s.Set(t.Context(), nil, name, []byte("another"), "")
 		expectRefusal(t, err, http.StatusConflict, "import-key")
 	}
 	withKey := lead(t, entries, Protection{File: keyFile(t, "a")})
@@ -186,13 +186,13 @@ func TestLostDataKey(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	s := lead(t, registry.NewMemory(), Protection{Transient: true})
-	_, err := s.Set(t.Context(), "db", make([]byte, MaxValueBytes+1), "")
+	_, err := s.Set(t.Context(), nil, "db", make([]byte, MaxValueBytes+1), "")
 	expectRefusal(t, err, http.StatusRequestEntityTooLarge, "64 KB")
-	_, err = s.Set(t.Context(), "shop/../db", nil, "")
+	_, err = s.Set(t.Context(), nil, "shop/../db", nil, "")
 	expectRefusal(t, err, http.StatusUnprocessableEntity, "invalid name")
 	stored := 0
 	for ; stored <= maxTotalBytes/MaxValueBytes; stored++ {
-		if _, err = s.Set(t.Context(), fmt.Sprint("large-", stored), make([]byte, MaxValueBytes), ""); err != nil {
+		if _, err = s.Set(t.Context(), nil, fmt.Sprint("large-", stored), make([]byte, MaxValueBytes), ""); err != nil {
 			break
 		}
 	}
@@ -221,7 +221,7 @@ func TestFailedWrite(t *testing.T) {
 	s := lead(t, entries, protection)
 	set(t, s, "db", "one")
 	entries.is = true
-	_, err := s.Set(t.Context(), "db", []byte("two"), "")
+	_, err := s.Set(t.Context(), nil, "db", []byte("two"), "")
 	expectRefusal(t, err, http.StatusServiceUnavailable, "no space left")
 	entries.is = false
 	expect(t, lead(t, entries, protection), "db", "one")

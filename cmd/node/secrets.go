@@ -115,7 +115,7 @@ func (c *secretClient) get(ctx context.Context, order *local.LaunchContainer, na
 	defer cancel()
 	var unavailable error
 	for {
-		value, changed, err := c.masters.ForTaskWithTime(ctx, secretstore.TaskRequest{
+		value, changed, err := c.masters.ForTask(ctx, secretstore.TaskRequest{
 			Name: name, AgentID: c.agent.ID(), Token: c.token,
 			FrameworkID: order.GetFrameworkId().GetValue(), TaskID: order.GetTaskId().GetValue(), ExecutorID: order.GetExecutorId().GetValue(),
 		})

@@ -228,7 +228,7 @@ func (h *host) fetchSecrets(order *local.LaunchContainer) error {
 	defer cancel()
 	masters := secretstore.Client{HTTP: h.client, Leader: func(context.Context) (string, error) { return "http://" + h.fleet.Master, nil }}
 	for _, name := range secrets.UsedBy(order.Labels) {
-		_, _, err := masters.ForTaskWithTime(ctx, secretstore.TaskRequest{
+		_, _, err := masters.ForTask(ctx, secretstore.TaskRequest{
 			Name: name, AgentID: h.machine.AgentID(), Token: h.token,
 			FrameworkID: order.GetFrameworkId().GetValue(), TaskID: order.GetTaskId().GetValue(), ExecutorID: order.GetExecutorId().GetValue(),
 		})

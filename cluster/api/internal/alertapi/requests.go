@@ -139,7 +139,7 @@ func (s *Server) addReceiver(w http.ResponseWriter, r *http.Request, name string
 		add.Limits = []*alerts.ReceiverLimit{{Group: "/", Count: maxReceivers}}
 	}
 	// Each receiver has a new secret, so a refused or interrupted replacement leaves the former URL in use.
-	if _, err := s.Secrets.Set(r.Context(), receiver.Secret, []byte(request.Url), receiver.Creator); err != nil {
+	if _, err := s.Secrets.Set(r.Context(), nil, receiver.Secret, []byte(request.Url), receiver.Creator); err != nil {
 		return err
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](s, add)

@@ -65,7 +65,7 @@ type Troubles interface {
 // Secrets stores the URLs of receivers; see secretapi.Server.
 type Secrets interface {
 	Get(ctx context.Context, name string) ([]byte, error)
-	Set(ctx context.Context, name string, value []byte, author string) (*local.SecretInfo, error)
+	Set(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error)
 	DeleteUnused(ctx context.Context, name string)
 }
 

@@ -194,7 +194,7 @@ func (s *Server) change(r *http.Request, name string) (*local.SecretInfo, error)
 	if web.Query(r).Get("keep_previous") == "true" {
 		return s.Store.Correct(r.Context(), access.Rights(r), name, value, s.Principal(r))
 	}
-	return s.Store.SetAs(r.Context(), access.Rights(r), name, value, s.Principal(r))
+	return s.Store.Set(r.Context(), access.Rights(r), name, value, s.Principal(r))
 }
 
 func (s *Server) delete(w http.ResponseWriter, r *http.Request, name string) error {

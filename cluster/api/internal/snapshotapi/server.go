@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -45,7 +46,7 @@ type Config struct {
 type Secrets interface {
 	Current(context.Context) ([]*local.SecretInfo, error)
 	Get(ctx context.Context, name string) ([]byte, error)
-	Set(ctx context.Context, name string, value []byte, author string) (*local.SecretInfo, error)
+	Set(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error)
 	DeleteUnused(ctx context.Context, name string)
 }
 

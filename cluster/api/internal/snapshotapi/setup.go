@@ -64,7 +64,7 @@ func (s *Server) setUp(r *http.Request, request *snapshots.Setup) *snapshots.Out
 	request.Settings.Secret = snapshots.SecretPrefix + rand.Text()
 	if err == nil {
 		value, _ := proto.Marshal(request.Target) // It was decoded from JSON.
-		_, err = s.Secrets.Set(r.Context(), request.Settings.Secret, value, s.Principal(r))
+		_, err = s.Secrets.Set(r.Context(), nil, request.Settings.Secret, value, s.Principal(r))
 	}
 	if err != nil {
 		return &snapshots.Outcome{Status: http.StatusConflict, Error: err.Error()}
