@@ -157,9 +157,5 @@ func (m *Master) ImageLeadership(ctx context.Context) *imagestore.Leadership {
 	if !m.view.Leads() || !m.view.Self().GetRecovered() {
 		return nil
 	}
-	leadership := &imagestore.Leadership{Agents: m.view.SecretTokens()}
-	if err := m.versions.Check(ctx, version.PushedImages); err != nil {
-		leadership.Outdated = err.Error()
-	}
-	return leadership
+	return &imagestore.Leadership{Agents: m.view.SecretTokens()}
 }

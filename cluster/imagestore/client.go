@@ -60,7 +60,7 @@ func (c *Client) Run(ctx context.Context) {
 		}
 		if err := c.greet(ctx, leader); err == nil {
 			greeted, next = leader, time.Now().Add(greetingInterval)
-		} else if rest.StatusOf(err) == http.StatusNotFound { // An earlier version logs each request.
+		} else if rest.StatusOf(err) == http.StatusNotFound { // Apache Mesos logs each request.
 			greeted, next = leader, time.Now().Add(10*greetingInterval)
 		}
 	}

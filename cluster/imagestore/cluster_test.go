@@ -29,10 +29,9 @@ import (
 
 // cluster has stores on loopback ports. The first one leads. Tests call the steps of Run themselves.
 type cluster struct {
-	t        *testing.T
-	masters  []*master
-	outdated atomic.Value // string
-	users    listedUsers
+	t       *testing.T
+	masters []*master
+	users   listedUsers
 }
 
 type master struct {
@@ -56,7 +55,6 @@ const (
 func startCluster(t *testing.T, size int) *cluster {
 	t.Parallel()
 	c := &cluster{t: t}
-	c.outdated.Store("")
 	var addresses []string
 	for i := range size {
 		m, dir := &master{t: t}, t.TempDir()
@@ -68,7 +66,7 @@ func startCluster(t *testing.T, size int) *cluster {
 			Masters: func(context.Context) ([]string, int) { return addresses, size/2 + 1 },
 			Leadership: func(context.Context) *Leadership {
 				if agent := sha256.Sum256([]byte(agentToken)); i == 0 {
-					return &Leadership{Agents: [][]byte{agent[:]}, Outdated: c.outdated.Load().(string)}
+					return &Leadership{Agents: [][]byte{agent[:]}}
 				}
 				return nil
 			},

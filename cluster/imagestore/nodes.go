@@ -139,7 +139,8 @@ func (s *Store) master(address string) rest.Client {
 	}
 }
 
-var errOutdated = errors.New("it has a version that stores no images")
+// errNoStore is the failure at a master of Apache Mesos.
+var errNoStore = errors.New("it stores no images")
 
 // failureAt converts the error of a request to a master. Only a lack of space is permanent.
 func failureAt(address string, err error) error {
@@ -152,7 +153,7 @@ func failureAt(address string, err error) error {
 			return denied("%v", err)
 		}
 	} else if rest.StatusOf(err) == http.StatusNotFound {
-		err = errOutdated
+		err = errNoStore
 	} else if failed, is := errors.AsType[*url.Error](err); is {
 		err = failed.Err
 	}
@@ -206,7 +207,6 @@ func (s *Store) sendingAgent(r *http.Request) string {
 type knownLeadership struct {
 	fingerprint string // empty if there was none
 	agents      map[string]bool
-	outdated    string
 }
 
 func (l *Leadership) fingerprint() string {
@@ -214,7 +214,6 @@ func (l *Leadership) fingerprint() string {
 	for _, agent := range l.Agents {
 		sum.Write(agent)
 	}
-	sum.Write([]byte(l.Outdated))
 	return digestIn(sum)
 }
 
@@ -235,7 +234,7 @@ func (s *Store) learn(l *Leadership) {
 	if l == nil || l.fingerprint() == s.knownLeadership().fingerprint {
 		return
 	}
-	known := knownLeadership{l.fingerprint(), map[string]bool{}, l.Outdated}
+	known := knownLeadership{l.fingerprint(), map[string]bool{}}
 	for _, agent := range l.Agents {
 		known.agents[string(agent)] = true
 	}

@@ -29,24 +29,6 @@ const (
 	maxFiles = 2000
 )
 
-// beginPush returns an error unless the masters can store a change.
-func (c *call) beginPush() error {
-	err := c.readMajority(c.r.Context())
-	if !c.catalog.isEmpty() { // Once there are images, a downgraded host must not stop deployments.
-		return err
-	}
-	if c.lead(c.r.Context()) == nil {
-		c.readAll(c.r.Context())
-	}
-	switch known := c.knownLeadership(); {
-	case known.fingerprint == "":
-		return errors.New("the first push needs a leading master that can store images; see `troupe masters`, and finish the upgrade if there is one")
-	case known.outdated != "":
-		return denied("%s", known.outdated)
-	}
-	return err
-}
-
 // admit returns an error unless there is room for more bytes of an upload.
 func (c *call) admit(bytes int64) error {
 	return cmp.Or(c.checkShares(c.Levels, c.repository, usage{bytes: bytes}), c.checkReserve(bytes))
@@ -63,7 +45,7 @@ func (c *call) pushed(r record) *record {
 }
 
 func (c *call) beginUpload() (err error) {
-	if err := c.beginPush(); err != nil {
+	if err := c.readMajority(c.r.Context()); err != nil {
 		return err
 	}
 	digest, from := c.r.URL.Query().Get("mount"), cmp.Or(c.r.URL.Query().Get("from"), c.repository)
@@ -129,7 +111,7 @@ func (c *call) finishUpload(u *upload, digest string) error {
 		c.uploads.end(u)
 		return wrongDigest(digest, actual)
 	}
-	if err := c.beginPush(); err != nil {
+	if err := c.readMajority(c.r.Context()); err != nil {
 		return err // The client can repeat the request without its content.
 	}
 	defer c.catalog.hold(map[string]int64{digest: u.size.Load()})()
@@ -190,7 +172,7 @@ func (c *call) putManifest() error {
 	case c.name != digest && !images.IsTag(c.name):
 		return invalidManifest("%.150q is not a valid tag", c.name)
 	}
-	if err := c.beginPush(); err != nil {
+	if err := c.readMajority(c.r.Context()); err != nil {
 		return err
 	}
 	image, err := c.describe(content)

@@ -120,7 +120,7 @@ func (s *Store) readAll(ctx context.Context) (complete bool) {
 	var failed atomic.Bool
 	for _, address := range others {
 		reading.Go(func() {
-			if err := s.read(ctx, address); err != nil && !errors.Is(err, errOutdated) {
+			if err := s.read(ctx, address); err != nil && !errors.Is(err, errNoStore) {
 				failed.Store(true)
 			}
 		})

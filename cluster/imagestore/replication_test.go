@@ -251,16 +251,6 @@ func TestOnlyMastersAndAgentsAreNodes(t *testing.T) {
 	m.expect("404", "POST "+NodePath+commitPath, "[]", agentHeader, agentToken)
 }
 
-func TestFirstPushWaitsForUpgrade(t *testing.T) {
-	c := startCluster(t, 2)
-	c.outdated.Store("upgrade marathon")
-	c.masters[1].upload("403 upgrade marathon", "shop/web", "1")
-	c.outdated.Store("")
-	c.masters[1].upload("201", "shop/web", "1")
-	c.outdated.Store("upgrade marathon")
-	c.masters[1].upload("201", "shop/web", "2")
-}
-
 func TestUsualPlatform(t *testing.T) {
 	m := startCluster(t, 1).masters[0]
 	m.expect("200", "POST "+NodePath+greetingPath, `{"platform": "linux/riscv64"}`, agentHeader, agentToken)

@@ -59,8 +59,6 @@ type Config struct {
 type Leadership struct {
 	// Agents contains the SHA-256 of the token of each connected agent.
 	Agents [][]byte `json:"agents"`
-	// Outdated is the reason why the upgrade gate refuses the first push; empty if it is open.
-	Outdated string `json:"outdated,omitempty"`
 }
 
 // Store contains the images of one master. Its methods are safe for concurrent use.
