@@ -25,7 +25,7 @@ type versionMetrics struct {
 	outage outage
 }
 
-// count accepts nil, which stands for the instances of an earlier Marathon.
+// count accepts nil, which stands for an unknown version.
 func (v *versionMetrics) count(status int, latency time.Duration) {
 	if v == nil {
 		return

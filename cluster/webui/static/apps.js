@@ -139,7 +139,7 @@ export function oneApp(id) {
       rollout = app.rollout ?? {};
       [names, domains, served, traffic] = [found, published, servedPorts, counted];
       changed();
-      ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // Earlier versions of Marathon have none.
+      ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // The original Marathon has none.
       volumes = await readVolumes(app); // The agents measure them.
       const last = app.lastTaskFailure;
       if (hasFailed(app) && last.taskId !== failed && servicesOf('marathon').length > 0) { // Only the master's pages can read files.

@@ -41,7 +41,7 @@ export async function follow(where, signal, show, pause = 1000, tail = 256 << 10
 }
 
 /**
- * Like follow, for agents of earlier versions, which don't rotate files.
+ * Like follow, for agents of Apache Mesos, which return no cursor.
  * @param {(query: Record<string, string|number>) => string} where
  * @param {AbortSignal} signal
  * @param {(text: string, fresh: boolean) => void} show @param {number} pause @param {number} tail

@@ -38,7 +38,7 @@ export const appStates = {
   down: 'bad', failing: 'bad', unhealthy: 'bad', 'update failed': 'bad', waiting: 'warn', deploying: 'warn', running: 'good', finished: 'over', idle: 'over', suspended: 'over', unknown: 'over',
 };
 
-/** Earlier versions of Marathon report no state. @param {{state?: string}} app @returns {[string, string]} */
+/** The original Marathon reports no state. @param {{state?: string}} app @returns {[string, string]} */
 export const stateOf = ({state = 'unknown'}) => [state, appStates[state] ?? 'warn'];
 
 /**

@@ -25,7 +25,7 @@ export const noProject = {revisions: [], modified: []};
 /** @param {string} group @returns {Promise<Project>} */
 export async function readProject(group) {
   const [project] = await Promise.all([
-    read(`/v2/revisions${group.split('/').map(encodeURIComponent).join('/')}`).catch(() => noProject), // Earlier versions of Marathon have none.
+    read(`/v2/revisions${group.split('/').map(encodeURIComponent).join('/')}`).catch(() => noProject), // The original Marathon has none.
     servicesOf('chronos').length > 0 && readJobs().catch(() => {}), // groupJobs shows the reason.
   ]);
   return project;

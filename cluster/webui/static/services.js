@@ -13,7 +13,7 @@ const apis = {marathon: '/v2/', chronos: '/v1/scheduler/'};
 /** Reads the services. The pages of apps and jobs use the first one of each kind. Disconnected services stay in the menu, because they usually return. @param {() => void} changed */
 export async function readServices(changed) {
   const before = JSON.stringify(services);
-  const {services: found} = await read('/services').catch(() => ({services: []})); // Earlier masters don't forward requests.
+  const {services: found} = await read('/services').catch(() => ({services: []})); // After a failure, the known ones stay.
   services = [...found, ...services.filter(({name}) => !found.some((/** @type {Service} */ service) => service.name === name))];
   if (JSON.stringify(services) === before) return;
   for (const [kind, api] of Object.entries(apis)) {

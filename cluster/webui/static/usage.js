@@ -36,7 +36,7 @@ export function usageOf(framework, id) {
 /** The maximum number of tasks in a request for /usage-history. */
 const mostTasks = 200;
 
-/** Reads usage samples. Earlier masters don't have them. @param {string} framework @param {string[]} ids @param {Record<string, string>} [more] @returns {Promise<{interval: number, tasks: any[]}|undefined>} */
+/** Reads usage samples; undefined after a failure. @param {string} framework @param {string[]} ids @param {Record<string, string>} [more] @returns {Promise<{interval: number, tasks: any[]}|undefined>} */
 const readSamples = (framework, ids, more) => read(`/usage-history?${new URLSearchParams([['framework_id', framework], ...Object.entries(more ?? {}), ...ids.map((id) => ['task_id', id])])}`).catch(() => undefined);
 
 /** The memory in use by the name of tasks, in bytes. @type {Map<string, number>} */
