@@ -320,6 +320,7 @@ func (c *Chronos) Restored(s *framework.Session, entries []*local.Entry) error {
 			former = append(former, job)
 		}
 	}
+	c.migrate(s)
 	c.takeOver(s, former)
 	for _, name := range sortedKeys(c.jobs) {
 		j := c.jobs[name]
@@ -375,10 +376,6 @@ func (c *Chronos) restore(s *framework.Session, entry *local.Entry) (former *pb.
 	case strings.HasPrefix(entry.Key, keyDoomed):
 		if run := (&pb.Run{}); decodes(run) {
 			c.doomed.Set(run.TaskId, run)
-			if run.Ended == 0 { // An earlier version has stored it without the time.
-				run.Ended = s.Now().UnixMilli()
-				c.journal.Keep(entry.Key, run)
-			}
 		}
 	case entry.Key == KeyTakeover:
 		takeover := &pb.Takeover{}

@@ -12,7 +12,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -25,7 +24,7 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 	switch {
 	case refused != nil:
 	case msg.DryRun:
-		refused = m.check(storage.FormerClientProblems(changes), changes, m.groups, false)
+		refused = m.check(&refusal.Problems{}, changes, m.groups, false)
 	default:
 		refused = m.admit(&refusal.Problems{}, changes, m.groups, msg.Force)
 	}
@@ -64,6 +63,9 @@ func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]definition.Change, *pb.Refus
 		}
 		if msg.DryRun {
 			c.Removed, c.IsPlanned = msg.Remove, true
+		}
+		if refused := checkCommand(c); refused != nil {
+			return nil, refused
 		}
 		seen[c.ID] = true
 		changes = append(changes, m.withImages(c, msg))
@@ -187,7 +189,6 @@ func (m *Marathon) change(asked *pb.AppChange) (definition.Change, *pb.Refused) 
 	c.After = m.settings.Complete(c, asked, m.newRole(c.ID, m.groups))
 	if asked.Declared && c.Before != nil {
 		definition.SetInstances(c.After, c.DeclaredInstances())
-		definition.KeepResourceRules(c.Before, c.After)
 		c.Resumes = m.hasInterruptedUpdate(m.apps.Get(c.ID))
 	}
 	if !asked.Declared && !asked.Whole && !slices.ContainsFunc(asked.Fields, func(field string) bool { return field != "id" && field != "instances" }) {

@@ -52,7 +52,7 @@
 //	images                 image.go, pull.go
 //	volumes without names  reservation.go, resumption.go, orphanedvolume.go
 //	reports                status.go, event.go, trouble.go, symptom.go
-//	earlier versions       upgrade.go, upgradeslots.go
+//	earlier versions       upgrade.go, migrate.go
 //
 // # Turns
 //

@@ -81,7 +81,7 @@ func (m *Marathon) imagesOfVersions(record *pb.AppRecord) (found []*images.Defin
 	return found
 }
 
-// findDefinitions lists the versions that use pushed images. Masters of version 0.2.0 depend on it, because they get no references.
+// findDefinitions lists the versions that use pushed images.
 func (m *Marathon) findDefinitions(s *framework.Session) {
 	found := &images.DefinitionsFound{}
 	for _, record := range m.histories("/") {

@@ -36,12 +36,12 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	}
 	records.Finish(&m.journal)
 	m.restorePast()
+	m.migrate(s)
 	m.restoreServices()
 	m.restoreReferences(s)
 	m.auditApps()
 	m.restored, m.rolesChanged = true, true
 	for _, a := range m.apps {
-		a.dropUnsealedRollout()
 		a.ready = a.readyInstances()
 		m.keepLevel(a) // An earlier version may have stored a higher one than necessary.
 		m.resumeShortfall(s, a)
@@ -154,10 +154,6 @@ func (m *Marathon) restore(s *framework.Session, records stored.Loader, entry *l
 	case strings.HasPrefix(entry.Key, keyRelease):
 		if release := (&pb.ReleaseRecord{}); decodes(release) {
 			m.releases[release.GetInstanceId()] = release
-			if release.Since == nil { // An earlier version has stored it without the time.
-				release.Since = new(timestamp(s))
-				m.journal.Keep(entry.Key, release)
-			}
 		}
 	default:
 		return fmt.Errorf("unknown type of entry; it was written by a newer version")
@@ -175,7 +171,7 @@ const (
 	keyRun        = "marathon/run/"
 	keyLevel      = "marathon/level"
 	keyProject    = "marathon/project"
-	// Earlier versions delete the entries with this prefix. After a downgrade and a later upgrade, no outdated operation continues.
+	// These entries share the prefix of the ingress. Other keys would need a migration.
 	keyOperation = ingress.KeyPrefix + "operation/"
 	keySeal      = ingress.KeyPrefix + "seal"
 )

@@ -117,16 +117,9 @@ func (m *Marathon) nextNumber() uint32 {
 
 // restoreServices replaces the published services even if none is left, since the removal of the last one may be lost.
 func (m *Marathon) restoreServices() {
-	records, ofApps := m.allRecords(), map[uint32]bool{}
-	for _, record := range records {
+	for _, record := range m.allRecords() {
 		if record.GetServiceNumber() != 0 || len(record.MemberServiceNumbers) > 0 {
 			m.services.link.Publish(&routing.Change{})
-		}
-		ofApps[record.GetServiceNumber()] = true
-	}
-	for _, record := range records { // If version 0.3.0 has led in the meantime, it may have given the numbers of members to apps.
-		if slices.ContainsFunc(record.MemberServiceNumbers, func(number uint32) bool { return ofApps[number] }) {
-			record.MemberServiceNumbers = nil
 		}
 	}
 }

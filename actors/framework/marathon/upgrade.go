@@ -7,13 +7,16 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// This file applies the upgrade gate to the fields of definitions in version.Features.
+// This file lets Marathon work with nodes and commands of other versions. It applies the upgrade gate to the fields in version.Features.
 
 // upgradedAgentWait is how long an app waits for a preferred agent before it uses an outdated one.
 const upgradedAgentWait = 10 * time.Second
@@ -57,6 +60,26 @@ func (m *Marathon) requireTroupe(feature string) *pb.Refused {
 	return nil
 }
 
+// checkCommand refuses a Compose service that a command before 0.4.0 has converted. Such a request has no version, but lacks data that
+// later commands always send.
+func checkCommand(c definition.Change) *pb.Refused {
+	if !c.Asked.GetDeclared() || !definition.IsComposeService(c.Before) || !definition.IsComposeService(c.After) {
+		return nil
+	}
+	var lacking string
+	switch rules := c.Before.Labels[resources.RulesLabel]; {
+	case c.IsPlanned && c.Asked.File == "" && c.After.Labels[pb.ComposeLabel] == "2":
+		// Version 0.1.0 would drop the volumes that later versions add. Its request to apply is like theirs, but follows a plan.
+		lacking = "the parameter files"
+	case rules != "" && rules != resources.MesosRules && c.After.Labels[resources.RulesLabel] == "":
+		// Versions up to 0.3.0 would restart the service with other limits.
+		lacking = "the label " + resources.RulesLabel
+	default:
+		return nil
+	}
+	return refusal.Invalid("Upgrade the troupe command to 0.4.0 or later; the request for %s lacks %s", c.ID, lacking)
+}
+
 var ownVersion = version.Reported()
 
 // keepLevel stores an additional entry while an app uses a feature. An instance of an earlier version then refuses to
@@ -85,4 +108,22 @@ func (m *Marathon) restoreLevel(id string, level int) error {
 		a.level = level
 	}
 	return nil
+}
+
+// holdsData reports whether an app has held slots whose files a launch of the target could change.
+func (a *app) holdsData() bool {
+	return len(a.record.Rollout.GetHeld()) > 0 && appdata.Writes(a.current())
+}
+
+// keepSeal stores an additional entry while an app holdsData. Marathon 0.4.0 takes the slots of an app without it for outdated, and
+// would launch the target on their files; see migrate.
+func (m *Marathon) keepSeal(a *app) {
+	wasSealed := a.isSealed
+	switch a.isSealed = a.holdsData(); {
+	case a.isSealed == wasSealed:
+	case a.isSealed:
+		m.journal.Keep(keySeal+a.id(), wrapperspb.Bool(true))
+	default:
+		m.journal.Forget(keySeal + a.id())
+	}
 }

@@ -93,7 +93,6 @@ func podStatusJSON(status *pb.AppStatus, older map[string]*pb.App) object {
 		ended := object{
 			"instanceID": failure.GetTaskId(), "startedAt": cmp.Or(failure.GetStartedAt(), failure.GetTimestamp()),
 			"terminatedAt": failure.GetTimestamp(), "message": failure.GetMessage(), "containers": []object{},
-			"instanceId": failure.GetTaskId(), // name in earlier releases
 		}
 		if id := failure.GetContainerId(); id != "" {
 			ended["containers"] = []object{{"containerId": id, "lastKnownState": failure.GetState()}}

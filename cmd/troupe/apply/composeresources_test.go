@@ -77,8 +77,8 @@ func TestAdoptionOfDockerRules(t *testing.T) {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 			store(changes)
-			if current, former := describe(plan(test.after, false)), describe(plan(test.after, true)); current+former != "" {
-				t.Errorf("the same file changes the service to %q, and with the former command to %q", current, former)
+			if got := describe(plan(test.after, false)); got != "" {
+				t.Errorf("the same file changes the service to %q", got)
 			}
 		})
 	}

@@ -133,7 +133,6 @@ func (o *operation) record(part *pb.Part, begun *pb.AppsChanged, refused *pb.Ref
 	dropDefinitions(part)
 	if refused != nil {
 		part.State, part.Refusal = pb.Part_REFUSED, refused
-		o.returnPredecessors(part) // With an earlier Marathon, separate requests may already have deleted the predecessors.
 		return
 	}
 	for _, t := range part.Targets {

@@ -12,8 +12,7 @@ import (
 )
 
 // This file decides whether a part has succeeded or failed. During an update, the phase of the app's rollout determines the result. The
-// operation counts tasks and failures itself in three cases: for scaling, for the startup of an app that had no instances, and for
-// Marathon up to version 0.3.0, which reports no phase.
+// operation counts tasks and failures itself in two cases: for scaling, and for the startup of an app that had no instances.
 
 const (
 	// Tolerated is the number of consecutive failures of new tasks after which a part has failed.

@@ -52,7 +52,7 @@ func (c Change) RestoresSizeOf(earlier *pb.App) bool {
 	return earlier != nil && ConfigurationOf(earlier) == ConfigurationOf(c.Before) && earlier.GetInstances() == c.After.GetInstances() && SameExceptSize(earlier, c.After)
 }
 
-// Predecessors returns the apps that the client of a dry run may remove first. Commands up to 0.2.0 name them as accepted writers.
+// Predecessors returns the apps that the client of a dry run may remove first. A URL without room for them has only accepted writers.
 func (c Change) Predecessors() []string {
 	if !c.IsPlanned {
 		return nil

@@ -8,7 +8,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // Needs returns the resources that an instance uses, except for ports and persistent volumes.
@@ -61,22 +60,4 @@ func Limits(of *pb.ResourceLimits) map[string]*mesos.Value_Scalar {
 		}
 	}
 	return all
-}
-
-// KeepResourceRules modifies a Compose service that a command up to 0.3.0 has converted, so that it keeps the rules of Docker and their
-// default reservations. An unchanged file would otherwise restart it. Later commands always set the label of such a service.
-func KeepResourceRules(before, after *pb.App) {
-	rules := before.GetLabels()[resources.RulesLabel]
-	if rules == "" || rules == resources.MesosRules || !IsComposeService(after) || after.Labels[resources.RulesLabel] != "" {
-		return
-	}
-	after.Labels[resources.RulesLabel] = rules
-	const defaultCPUs, defaultMem, formerCPUs, formerMem = 0.01, 16, 0.05, 64
-	limit := Limits(after.ResourceLimits)
-	if before.GetCpus() == defaultCPUs && after.GetCpus() == min(formerCPUs, limit["cpus"].GetValue()) {
-		after.Cpus = new(min(defaultCPUs, after.GetCpus()))
-	}
-	if before.GetMem() == defaultMem && after.GetMem() == min(formerMem, limit["mem"].GetValue()) {
-		after.Mem = new(min(defaultMem, after.GetMem()))
-	}
 }

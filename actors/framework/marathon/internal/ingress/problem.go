@@ -19,8 +19,8 @@ import (
 // reports are missing for some time. Marathon therefore stores each problem, and reports it until the app or domain is seen healthy or is
 // removed.
 
-// KeyPrefix is the prefix of the keys that an Ingress stores. Earlier versions refuse to lead if they find an unknown key, but they delete
-// the entries with this prefix. That is intended, because they couldn't keep these entries up to date.
+// KeyPrefix is the prefix of the keys that an Ingress stores. Restore deletes unknown entries with this prefix. Other unknown
+// entries keep Marathon from leading.
 const KeyPrefix = "marathon/lost/"
 
 const (

@@ -123,7 +123,7 @@ func (r *route) addEntries(to *pb.Route, base *pb.Domain, target *Target, latest
 			}
 		}
 	}
-	if slices.ContainsFunc(entries, func(entry *pb.Domain) bool { return !entry.Denied }) { // Earlier balancers use only one.
+	if slices.ContainsFunc(entries, func(entry *pb.Domain) bool { return !entry.Denied }) {
 		entries = slices.DeleteFunc(entries, (*pb.Domain).GetDenied)
 	}
 	if target.Redirect {

@@ -19,7 +19,7 @@
 //	moveplan.go, move.go   the target of a move, and its steps
 //	member*.go             the volumes of replicated databases
 //	writers.go             refusals of a second writer
-//	warning.go             warnings of plans, with recreatedapp.go, datavariables.go and formerclient.go
+//	warning.go             warnings of plans, with recreatedapp.go and datavariables.go
 //	status.go              lists, problems and metrics
 //
 // Invariants:
