@@ -20,7 +20,6 @@
 //	scheduler, executor  the v1 APIs of frameworks and executors; stream sends their events
 //	operator             POST /api/v1 of masters and agents, and older endpoints that change something
 //	view                 the state from which reads are served; state writes the JSON of older endpoints
-//	explain              reasons why something doesn't run
 //	files, metrics       logs and sandboxes; metrics
 //	verbosity            temporary changes of the log level
 //	marathon, chronos    the REST APIs of Marathon and Chronos
@@ -30,7 +29,8 @@
 // This package has the tables of routes and permissions. Most endpoints that Mesos doesn't have belong to parts with their own state, which
 // masterparts.go connects. They are in the folder internal:
 //
-//	handler, lookup          common code of the parts: requests; problems that last while an actor is slow
+//	handler                  common code of the parts
+//	explainapi               problems, and reasons why something doesn't run
 //	agentapi, services       requests to agents and services; the APIs below /services
 //	workloads                the images, secrets and volumes that tasks and definitions use
 //	secretapi, grantapi      secrets; grants and tokens

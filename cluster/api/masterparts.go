@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/explainapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/grantapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/instances"
@@ -29,6 +30,7 @@ type parts struct {
 	grants    *grantapi.Server
 	snapshots *snapshotapi.Server
 	troubles  *explain.Troubles
+	explain   explainapi.Server
 	alerts    *alertapi.Server
 	instances *instances.Server
 	terminals *terminal.Server
@@ -52,11 +54,12 @@ func (m *Master) connectParts() {
 		View: m.view, Messenger: c.Messenger, Snapshotter: c.Snapshotter, Agents: m.toAgents, Services: m.services, Secrets: m.secrets, Images: c.Images,
 		CopyState: m.copyState, Versions: m.versions, Principal: c.Principal,
 	})
-	why := &explain.Handler{
-		View: m.view, Messenger: c.Messenger, Allocator: c.Allocator, MaxExecutors: c.MaxExecutors, Ready: m.ready, JoinedAt: c.JoinedAt, Grantees: m.grants.Grantees,
-		HostRecords: c.HostRecords,
+	why := &explain.Explainer{
+		View: m.view, Messenger: c.Messenger, Allocator: c.Allocator, MaxExecutors: c.MaxExecutors,
+		JoinedAt: c.JoinedAt, Grantees: m.grants.Grantees,
 	}
-	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: c.Silent, IsRevoked: c.IsRevoked, Quorum: c.Quorum != nil}
+	m.troubles = &explain.Troubles{Explainer: why, Own: m.ownTroubles, Silent: c.Silent, IsRevoked: c.IsRevoked, Quorum: c.Quorum != nil}
+	m.explain = explainapi.Server{Troubles: m.troubles, Ready: m.ready, HostRecords: c.HostRecords}
 	m.alerts = alertapi.New(alertapi.Config{
 		View: m.view, Messenger: c.Messenger, Alerter: c.Alerter, Troubles: m.troubles, Secrets: m.secrets,
 		OwnKnown: m.lookups.areKnown, SnapshotsKnown: m.snapshots.KnowsTroubles, Members: c.Members, Masters: c.Masters, Egress: c.Egress,

@@ -14,7 +14,7 @@ import (
 )
 
 // agents explains why resources of the agents with this ID or hostname are idle.
-func (h *Handler) agents(ctx context.Context, s *snapshot, key string) ([]*Explanation, error) {
+func (h *Explainer) agents(ctx context.Context, s *snapshot, key string) ([]*Explanation, error) {
 	var explanations []*Explanation
 	for _, agent := range named(s.agents, key, (*view.Agent).ID, hostOf) {
 		explanation, err := h.agent(ctx, s, agent)
@@ -43,7 +43,7 @@ func (s *snapshot) explainDeactivation(e *Explanation) {
 
 func hostOf(a *view.Agent) string { return a.Fact.Agent.GetHostname() }
 
-func (h *Handler) agent(ctx context.Context, s *snapshot, a *view.Agent) (*Explanation, error) {
+func (h *Explainer) agent(ctx context.Context, s *snapshot, a *view.Agent) (*Explanation, error) {
 	e := &Explanation{About: "agent", ID: a.ID(), Name: hostOf(a)}
 	total := s.who.Visible(a.Total)
 	idle := s.who.Visible(a.Total.Subtract(a.Used.Unallocate()).Subtract(a.Offered.Unallocate()))

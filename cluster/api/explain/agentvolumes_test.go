@@ -21,7 +21,7 @@ func TestGroupsSeeOnlyTheirVolumesOnAgents(t *testing.T) {
 		viewer := rights.Levels(map[string]rights.Level{group: rights.Viewer})
 		viewer = append(viewer, &local.Rights{Action: rights.ViewFramework.ACL, Groups: []string{group}})
 		got := ""
-		for _, one := range (&Handler{View: w.view}).snapshot(viewer).troubles(night) {
+		for _, one := range (&Explainer{View: w.view}).snapshot(viewer).troubles(night) {
 			got += one.Kind + " [" + one.Group + "]"
 		}
 		if got != want {

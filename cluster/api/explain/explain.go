@@ -1,5 +1,5 @@
-// Package explain serves GET /explain, which Mesos doesn't have. It explains why a framework gets no offers, why a
-// task doesn't start or keeps failing, and why resources of an agent are idle. It is not meant for use outside Troupe.
+// Package explain finds the cluster's problems, and explains why a framework gets no offers, why a task doesn't start or keeps failing,
+// and why resources of an agent are idle.
 //
 // The package makes no decisions. The allocator reports why it doesn't offer agents to frameworks, using the same
 // rules as for its allocations. The view contains the other facts. This package summarizes both (causes.go, ends.go):
@@ -10,18 +10,14 @@ package explain
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"net/http"
-	"net/url"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
-	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -29,25 +25,21 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// Handler serves the endpoint.
-type Handler struct {
+// Explainer answers questions from the view of a master.
+type Explainer struct {
 	View      *view.OfMaster
 	Messenger actors.Messenger
 	// Allocator explains why frameworks don't get offers for agents.
 	Allocator actors.PID
 	// MaxExecutors is --max_executors_per_agent; 0: unlimited.
 	MaxExecutors int
-	// Ready reports whether this master serves calls. If not, it sends the response itself (redirect, 503).
-	Ready func(w http.ResponseWriter, r *http.Request) bool
 	// JoinedAt returns the name of the host that has joined with an IP address or an agent's hostname, or an empty string. Nil: none has.
 	JoinedAt func(ip string) string
-	// HostRecords returns the joined hosts that have access. Nil: there are none.
-	HostRecords func() ([]*local.JoinedHost, error)
 	// Grantees returns the users and tokens that have grants, if they are known. Nil: they never are.
 	Grantees func() (all []*local.Grantee, known bool)
 }
 
-// Answer is the endpoint's response. It contains several explanations if several objects have the requested name.
+// Answer is the response to a Question. It contains several explanations if several objects have the requested name.
 type Answer struct {
 	Explanations []*Explanation `json:"explanations"`
 }
@@ -103,80 +95,70 @@ const maxExplanations = 20
 // timeout is the allocator's time limit for a response. An allocation in a large cluster takes milliseconds.
 const timeout = 10 * time.Second
 
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !h.Ready(w, r) || !web.Allow(w, r, http.MethodGet) {
-		return
-	}
-	query := web.Query(r)
-	need, err := resources.ParseQuantities(query.Get("resources"))
-	if err != nil {
-		web.BadRequest("Invalid query parameter 'resources': %v", err).Send(w)
-		return
-	}
-	asked := !need.IsEmpty()
-	for _, about := range subjects {
-		asked = asked || query.Get(about) != ""
-	}
-	if !asked {
-		web.BadRequest("Expecting an id or name as query parameter 'framework', 'task' or 'agent'").Send(w)
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	s := h.snapshot(access.Rights(r))
-	explanations, err := h.explain(ctx, s, query)
-	if !need.IsEmpty() {
-		explanations = append(explanations, s.explainDemand(demand{cmp.Or(query.Get("role"), resources.AnyRole), need, query["host"]}))
-	}
-	switch {
-	case err != nil:
-		web.Unavailable("the allocator does not respond: " + err.Error()).Send(w)
-		return
-	case len(explanations) == 0:
-		web.Refuse(http.StatusNotFound, missing(query)).Send(w)
-		return
-	}
-	for _, explanation := range explanations {
-		explanation.Reasons = append([]*Reason{}, explanation.Reasons...) // an empty list instead of null
-		slices.SortStableFunc(explanation.Reasons, func(a, b *Reason) int { return rank(a.Cause) - rank(b.Cause) })
-	}
-	body, err := json.Marshal(Answer{explanations})
-	if err != nil {
-		web.Refuse(http.StatusInternalServerError, err.Error()).Send(w)
-		return
-	}
-	web.JSON(w, r, web.NewBody(body))
+// Question names the objects to explain, each by its ID or name.
+type Question struct {
+	Framework, Task, Agent string
+	// Resources asks why no agent has them free for Role. Hosts limits the agents, unless it is empty.
+	Resources resources.Quantities
+	Role      string
+	Hosts     []string
 }
 
-// subjects contains the supported query parameters.
-var subjects = []string{"framework", "task", "agent"}
+// IsEmpty reports whether q asks about nothing.
+func (q Question) IsEmpty() bool {
+	return cmp.Or(q.Framework, q.Task, q.Agent) == "" && q.Resources.IsEmpty()
+}
 
-// missing returns the error message for unknown objects.
-func missing(query url.Values) string {
+// UnknownError means that none of the objects in a question exists.
+type UnknownError struct{ question Question }
+
+func (e UnknownError) Error() string {
 	var unknown []string
-	for _, about := range subjects {
-		if key := query.Get(about); key != "" {
+	for _, subject := range [][2]string{{"framework", e.question.Framework}, {"task", e.question.Task}, {"agent", e.question.Agent}} {
+		if about, key := subject[0], subject[1]; key != "" {
 			unknown = append(unknown, about+" '"+key+"'")
 		}
 	}
 	text := "There is no " + strings.Join(unknown, ", no ") + ", neither by id nor by name."
-	if query.Get("task") != "" {
+	if e.question.Task != "" {
 		text += " The master knows a task from when its framework launches it: before, ask about the framework."
 	}
 	return text
 }
 
-func (h *Handler) explain(ctx context.Context, s *snapshot, query url.Values) (explanations []*Explanation, err error) {
+// Explain answers a question with the facts that `who` may view.
+func (h *Explainer) Explain(ctx context.Context, who rights.Set, question Question) (Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s := h.snapshot(who)
+	explanations, err := h.explain(ctx, s, question)
+	if err != nil {
+		return Answer{}, fmt.Errorf("the allocator does not respond: %w", err)
+	}
+	if need := question.Resources; !need.IsEmpty() {
+		explanations = append(explanations, s.explainDemand(demand{cmp.Or(question.Role, resources.AnyRole), need, question.Hosts}))
+	}
+	if len(explanations) == 0 {
+		return Answer{}, UnknownError{question}
+	}
+	for _, explanation := range explanations {
+		explanation.Reasons = append([]*Reason{}, explanation.Reasons...) // an empty list instead of null
+		slices.SortStableFunc(explanation.Reasons, func(a, b *Reason) int { return rank(a.Cause) - rank(b.Cause) })
+	}
+	return Answer{explanations}, nil
+}
+
+func (h *Explainer) explain(ctx context.Context, s *snapshot, question Question) (explanations []*Explanation, err error) {
 	seesAllocator := !s.who.SeesOnlyGroups() // Its reasons name the roles of other groups.
-	if key := query.Get("framework"); key != "" {
+	if key := question.Framework; key != "" {
 		if explanations, err = h.frameworks(ctx, s, key); err != nil {
 			return nil, err
 		}
 	}
-	if key := query.Get("task"); key != "" {
+	if key := question.Task; key != "" {
 		explanations = append(explanations, s.explainTasks(key)...)
 	}
-	if key := query.Get("agent"); key != "" && seesAllocator {
+	if key := question.Agent; key != "" && seesAllocator {
 		agents, err := h.agents(ctx, s, key)
 		if hostname := cmp.Or(s.listedNames()[key], s.namesOf(key)[0]); err == nil && len(agents) == 0 && hostname != key {
 			agents, err = h.agents(ctx, s, hostname)
@@ -190,7 +172,7 @@ func (h *Handler) explain(ctx context.Context, s *snapshot, query url.Values) (e
 }
 
 // ask queries the allocator.
-func (h *Handler) ask(ctx context.Context, question *local.ExplainRefusals) (*local.RefusalsExplained, error) {
+func (h *Explainer) ask(ctx context.Context, question *local.ExplainRefusals) (*local.RefusalsExplained, error) {
 	question.Summed = true
 	answer, err := h.Messenger.Ask(ctx, h.Allocator, question)
 	if err != nil {
@@ -224,7 +206,7 @@ type snapshot struct {
 	newestOnHost          map[string]float64  // time of the last registration; filled by the first call of hasSuccessor
 }
 
-func (h *Handler) snapshot(who rights.Set) *snapshot {
+func (h *Explainer) snapshot(who rights.Set) *snapshot {
 	s := &snapshot{who: who, view: h.View, agents: h.View.Agents(who), recovering: h.View.RecoveringAgents(who), machines: h.View.Machines(who),
 		self: h.View.Self(), lost: h.View.LostAgents(), joinedAt: h.JoinedAt}
 	if h.Grantees != nil {

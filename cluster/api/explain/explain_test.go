@@ -2,10 +2,8 @@ package explain
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
-	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -20,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
@@ -68,26 +67,46 @@ func (w *world) tell(facts ...any) {
 	w.view.Receive(nil, actors.PID{}, changed)
 }
 
-func (w *world) get(query string) *httptest.ResponseRecorder {
-	node := apitest.NewNode(func(_ *apitest.Node, question actors.Message) (actors.Message, error) {
-		w.asked = question.(*local.ExplainRefusals)
+func (w *world) answer(question Question) (Answer, error) {
+	node := apitest.NewNode(func(_ *apitest.Node, msg actors.Message) (actors.Message, error) {
+		w.asked = msg.(*local.ExplainRefusals)
 		return w.refusals, nil
 	})
-	h := &Handler{
+	h := &Explainer{
 		View: w.view, Messenger: node.Messenger(), Allocator: actors.PID{Name: "allocator", Address: apitest.Address}, MaxExecutors: w.maxExecutors,
-		Ready: func(http.ResponseWriter, *http.Request) bool { return true },
 	}
-	response := httptest.NewRecorder()
-	h.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/explain?"+query, nil))
-	return response
+	return h.Explain(w.t.Context(), nil, question)
+}
+
+// answerJSON returns the answer as clients receive it.
+func (w *world) answerJSON(question Question) string {
+	w.t.Helper()
+	answer, err := w.answer(question)
+	encoded, encodeErr := json.Marshal(answer)
+	if err := errors.Join(err, encodeErr); err != nil {
+		w.t.Fatalf("%+v: %v", question, err)
+	}
+	return string(encoded)
+}
+
+func quantities(t *testing.T, text string) resources.Quantities {
+	t.Helper()
+	parsed, err := resources.ParseQuantities(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parsed
 }
 
 func (w *world) explain(about, key string) []*Explanation {
 	w.t.Helper()
-	response := w.get(url.Values{about: {key}}.Encode())
-	var answer Answer
-	if err := json.Unmarshal(response.Body.Bytes(), &answer); err != nil || response.Code != http.StatusOK {
-		w.t.Fatalf("%s %s: got %d: %s", about, key, response.Code, response.Body)
+	question := map[string]Question{"framework": {Framework: key}, "task": {Task: key}, "agent": {Agent: key}}[about]
+	if about == "resources" {
+		question.Resources = quantities(w.t, key)
+	}
+	answer, err := w.answer(question)
+	if err != nil {
+		w.t.Fatalf("%s %s: %v", about, key, err)
 	}
 	return answer.Explanations
 }
@@ -226,14 +245,15 @@ func TestReasonsForIdleAgents(t *testing.T) {
 func TestAdviceForAbsentAgent(t *testing.T) {
 	drained := &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S1")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "host-of-S2", Deactivated: true}
 	for want, facts := range map[string][]any{"host-of-S2": {drained}, "S1": {drained, agentFact("S2")}} {
-		for _, query := range []string{"agent=S1", "resources=cpus:1"} {
-			if got := newWorld(t, facts...).get(query).Body.String(); !strings.Contains(got, "troupe reactivate "+want) {
-				t.Errorf("%s: got %s, want the advice to reactivate %s", query, got, want)
+		for _, question := range []Question{{Agent: "S1"}, {Resources: quantities(t, "cpus:1")}} {
+			if got := newWorld(t, facts...).answerJSON(question); !strings.Contains(got, "troupe reactivate "+want) {
+				t.Errorf("%+v: got %s, want the advice to reactivate %s", question, got, want)
 			}
 		}
 	}
 	successor := agentFact("S2", func(a *local.AgentChanged) { a.RegisteredTime = 1 })
-	if got := newWorld(t, drained, successor).get("agent=S1").Body.String(); strings.Contains(got, "reactivate") || !strings.Contains(got, "--mark_gone S1") {
+	got := newWorld(t, drained, successor).answerJSON(Question{Agent: "S1"})
+	if strings.Contains(got, "reactivate") || !strings.Contains(got, "--mark_gone S1") {
 		t.Errorf("got %s, want only the advice to give up the replaced agent", got)
 	}
 }
@@ -286,12 +306,12 @@ failed: it failed: exited with status 3`,
 
 func TestUnanswerableRequests(t *testing.T) {
 	w := newWorld(t, frameworkFact("F", "web"))
-	for query, status := range map[string]int{
-		"": http.StatusBadRequest, "framework=": http.StatusBadRequest, "framework=F&agent=S1": http.StatusOK, "role=dev": http.StatusBadRequest,
-		"framework=G": http.StatusNotFound, "agent=F": http.StatusNotFound, "task=%00%ff": http.StatusNotFound,
-	} {
-		if response := w.get(query); response.Code != status || response.Body.Len() == 0 {
-			t.Errorf("%q: got %d: %s", query, response.Code, response.Body)
+	if answer, err := w.answer(Question{Framework: "F", Agent: "S1"}); err != nil || len(answer.Explanations) != 1 {
+		t.Errorf("a framework and an unknown agent: %v, %v", answer, err)
+	}
+	for _, question := range []Question{{Framework: "G"}, {Agent: "F"}, {Task: "\x00\xff"}} {
+		if _, err := w.answer(question); !errors.As(err, &UnknownError{}) {
+			t.Errorf("%+v: got %v", question, err)
 		}
 	}
 }

@@ -2,13 +2,11 @@ package explain
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -24,11 +22,8 @@ type failedStart struct {
 	at            time.Time
 }
 
-const (
-	// mostFailedStarts and longestReport, the maximum size of a request in bytes, limit the memory that clients can use.
-	mostFailedStarts = 100
-	longestReport    = 4096
-)
+// mostFailedStarts limits the memory that clients can use.
+const mostFailedStarts = 100
 
 func (f *failedStarts) add(one failedStart) {
 	f.mu.Lock()
@@ -54,25 +49,9 @@ func isSameHost(a, b string) bool {
 	return a == b || strings.HasPrefix(a, b+".") || strings.HasPrefix(b, a+".")
 }
 
-// AgentFailed serves POST /failed-agent, which Mesos doesn't have.
-func (t *Troubles) AgentFailed(w http.ResponseWriter, r *http.Request) {
-	if !web.Allow(w, r, http.MethodPost) || !t.Ready(w, r) {
-		return
-	}
-	refusal := web.ReadBody(w, r, longestReport, func(body []byte) *web.Refusal {
-		form := web.Form(body)
-		host, problem := form.Get("hostname"), text.FirstLine(form.Get("problem"))
-		if host == "" || problem == "" {
-			return web.BadRequest("Expecting 'hostname' and 'problem'")
-		}
-		t.starts.add(failedStart{host, problem, t.View.Now()})
-		return nil
-	})
-	if refusal != nil {
-		refusal.Send(w)
-		return
-	}
-	web.Empty(w, http.StatusOK)
+// AgentFailed records why the agent of a host can't start.
+func (t *Troubles) AgentFailed(host, problem string) {
+	t.starts.add(failedStart{host, problem, t.View.Now()})
 }
 
 // explainAbsence adds to the trouble of a lost agent why it can't return: its host was revoked, or it can't start.

@@ -14,7 +14,7 @@ import (
 
 // frameworks explains why the frameworks with this ID or name get no offers. It considers completed frameworks only
 // if no registered one matches.
-func (h *Handler) frameworks(ctx context.Context, s *snapshot, key string) ([]*Explanation, error) {
+func (h *Explainer) frameworks(ctx context.Context, s *snapshot, key string) ([]*Explanation, error) {
 	id := (*view.Framework).ID
 	found := named(s.registered, key, id, nameOfFramework)
 	if len(found) == 0 {
@@ -37,7 +37,7 @@ func (h *Handler) frameworks(ctx context.Context, s *snapshot, key string) ([]*E
 
 func nameOfFramework(f *view.Framework) string { return f.Fact.Framework.GetName() }
 
-func (h *Handler) framework(ctx context.Context, s *snapshot, f *view.Framework) (*Explanation, error) {
+func (h *Explainer) framework(ctx context.Context, s *snapshot, f *view.Framework) (*Explanation, error) {
 	e := &Explanation{About: "framework", ID: f.ID(), Name: nameOfFramework(f)}
 	if f.Fact.Completed {
 		e.Summary = "The framework was removed and gets no offers."

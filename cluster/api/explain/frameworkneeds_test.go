@@ -50,7 +50,7 @@ func TestFrameworkWithoutItsToken(t *testing.T) {
 		"its token ci is no longer a deployer of /lab":          token("viewer", &local.AccessToken{}),
 		"its token ci was replaced after its last subscription": token("deployer", &local.AccessToken{Created: 150}),
 	} {
-		s := (&Handler{View: w.view, Grantees: func() ([]*local.Grantee, bool) { return grantees, true }}).snapshot(nil)
+		s := (&Explainer{View: w.view, Grantees: func() ([]*local.Grantee, bool) { return grantees, true }}).snapshot(nil)
 		if got := s.tokenProblem(s.registered[0], night); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -63,7 +63,7 @@ func TestFrameworkWithoutItsToken(t *testing.T) {
 // A larger host doesn't help a task that is limited to a small one.
 func TestDemandOnSmallHost(t *testing.T) {
 	large := agentFact("S2", func(a *local.AgentChanged) { a.Total[0].Scalar.Value = new(16.0) })
-	body := newWorld(t, agentFact("S1"), large).get("resources=cpus:8&host=host-of-S1").Body.String()
+	body := newWorld(t, agentFact("S1"), large).answerJSON(Question{Resources: quantities(t, "cpus:8"), Hosts: []string{"host-of-S1"}})
 	if !strings.Contains(body, `"cause":"too_small"`) || !strings.Contains(body, "has only 4 in total") || strings.Contains(body, "S2") {
 		t.Error(body)
 	}
@@ -78,7 +78,7 @@ func TestFailingTasksAreQuoted(t *testing.T) {
 			status.Timestamp, status.Labels = new(inSeconds(night)), (&termination.Termination{Cause: termination.MemoryLimit}).Labels()
 			w.tell(task)
 		}
-		found := failingTasks((&Handler{View: w.view}).snapshot(nil), night)
+		found := failingTasks((&Explainer{View: w.view}).snapshot(nil), night)
 		want := map[string]string{"task_failing": "task a of train has failed 2 times", "tasks_failing": "all tasks of train fail, 3 so far"}[kind]
 		if len(found) != 1 || found[0].Summary != want+", because it exceeded its memory limit" || found[0].Reason != termination.MemoryLimit ||
 			!strings.Contains(found[0].Output, "password") {
@@ -93,7 +93,7 @@ func TestHeldOfferIsNotBlamedOnReservations(t *testing.T) {
 	node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) {
 		return &local.RefusalsExplained{Refusals: []*local.Refusal{reserved}}, nil
 	})
-	h := &Handler{View: w.view, Messenger: node.Messenger(), Allocator: actors.PID{Name: "allocator", Address: apitest.Address}}
+	h := &Explainer{View: w.view, Messenger: node.Messenger(), Allocator: actors.PID{Name: "allocator", Address: apitest.Address}}
 	for agent, want := range map[string]bool{reserved.AgentId.GetValue(): false, "other": true} {
 		s := h.snapshot(nil)
 		s.registered[0].Offers = []*mesos.Offer{{AgentId: &mesos.AgentID{Value: &agent}}}

@@ -4,16 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"net"
-	"net/http"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
-	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/alerts"
-	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -130,34 +124,9 @@ func (s *snapshot) listedNames() map[string]string {
 	return listed
 }
 
-// ServeHostNames handles GET /host-names. Commands use the response to accept any name of a host.
-func (h *Handler) ServeHostNames(w http.ResponseWriter, r *http.Request) {
-	if h.Ready(w, r) && web.Allow(w, r, http.MethodGet) {
-		web.Value(w, http.StatusOK, h.snapshot(access.Rights(r)).listedNames())
-	}
-}
-
-// ServeHostRecords handles GET local.HostRecordsPath.
-func (h *Handler) ServeHostRecords(w http.ResponseWriter, r *http.Request) {
-	if !h.Ready(w, r) || !web.Allow(w, r, http.MethodGet) {
-		return
-	}
-	var records []*local.JoinedHost
-	var err error
-	if h.HostRecords != nil {
-		records, err = h.HostRecords()
-	}
-	if err != nil {
-		web.Refuse(http.StatusServiceUnavailable, err.Error()).Send(w)
-		return
-	}
-	shown := &local.SetJoinedHosts{}
-	for _, record := range records {
-		record = proto.CloneOf(record)
-		record.Authority, record.Tokens = "", nil
-		shown.Hosts = append(shown.Hosts, record)
-	}
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, shown)))
+// ListedNames returns the other names and addresses of hosts, each with the hostname under which its agent is listed.
+func (h *Explainer) ListedNames(who rights.Set) map[string]string {
+	return h.snapshot(who).listedNames()
 }
 
 // addHostNames extends the hosts of each trouble by those of its cause, and by their other names.
@@ -182,7 +151,7 @@ func (s *snapshot) addHostNames(all []*trouble.Trouble) {
 }
 
 // HostNames returns all names of a host, given one of them. For any other name, it returns only that name.
-func (h *Handler) HostNames(who rights.Set, name string) []string {
+func (h *Explainer) HostNames(who rights.Set, name string) []string {
 	s := h.snapshot(who)
 	return s.namesOf(cmp.Or(s.listedNames()[name], name))
 }

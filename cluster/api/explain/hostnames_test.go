@@ -24,7 +24,7 @@ func TestListedNames(t *testing.T) {
 		agent("S4", "10.0.0.4", "10.0.0.4", "debian"), agent("S5", "10.0.0.5", "10.0.0.5", "debian"), agent("S6", "10.0.0.6", "10.0.0.6", "host2"),
 		&local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S7")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "10.0.0.7"},
 	)
-	h := &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.1": "host1", "10.0.0.7": "host7"}[ip] }}
+	h := &Explainer{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.1": "host1", "10.0.0.7": "host7"}[ip] }}
 	want := map[string]string{"host1": "10.0.0.1", "10.0.0.2": "host2", "single": "localhost", "127.0.0.1": "localhost", "host7": "10.0.0.7"}
 	if got := h.snapshot(nil).listedNames(); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -41,7 +41,7 @@ func TestProblemsNameTheirHosts(t *testing.T) {
 	w := newWorld(t, marathon)
 	w.troubles(led)
 	names := map[string]string{"10.0.0.1": "web", "10.0.0.2": "db"}
-	all := (&Troubles{Handler: &Handler{View: w.view, JoinedAt: func(ip string) string { return names[ip] }}}).All(t.Context())
+	all := (&Troubles{Explainer: &Explainer{View: w.view, JoinedAt: func(ip string) string { return names[ip] }}}).All(t.Context())
 	if len(all) != 1 || all[0].Summary != "marathon: it fails [db at 10.0.0.2]" || all[0].Text != "marathon: it fails: no route to 10.0.0.1 [db at 10.0.0.2]" {
 		t.Errorf("got %v", all)
 	}

@@ -124,7 +124,7 @@ func TestOtherObjectsAreCounted(t *testing.T) {
 		cron.Troubles = append(cron.Troubles, &trouble.Trouble{Kind: "job_waits", Severity: trouble.Severity_CRITICAL, Text: "a job waits"})
 	}
 	cron.Troubles[99].Others = 200
-	all := (&Handler{View: newWorld(t, cron).view}).snapshot(rights.Set{}).troubles(night)
+	all := (&Explainer{View: newWorld(t, cron).view}).snapshot(rights.Set{}).troubles(night)
 	if last := all[len(all)-1]; len(all) != mostOfKind+1 || !strings.Contains(lines(all), "291 more problems of this kind") {
 		t.Errorf("%d troubles, the last one %v", len(all), last)
 	}

@@ -2,9 +2,6 @@ package explain
 
 import (
 	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -48,7 +45,7 @@ func TestAppsWithSameCauseShareEntry(t *testing.T) {
 	}
 	w := newWorld(t, marathon)
 	w.troubles(led)
-	folded := shortened(trouble.Fold((&Handler{View: w.view}).snapshot(nil).everyTrouble(night)))
+	folded := shortened(trouble.Fold((&Explainer{View: w.view}).snapshot(nil).everyTrouble(night)))
 	if got := outline(folded); got != "CRITICAL marathon: app /db\nCRITICAL marathon: app /shop/web-0\n" {
 		t.Fatalf("got\n%s", got)
 	}
@@ -56,12 +53,10 @@ func TestAppsWithSameCauseShareEntry(t *testing.T) {
 	if shared.AffectedCount != 300 || shared.Group != "/shop" || !strings.HasSuffix(shared.Text, "no such image; 299 more apps have the same problem") {
 		t.Errorf("got %v", shared)
 	}
-	h := &Troubles{Handler: &Handler{View: w.view, Ready: func(http.ResponseWriter, *http.Request) bool { return true }}}
-	for path, want := range map[string]int{"/trouble": mostOfKind, "/trouble?all=true": 301} {
-		response := httptest.NewRecorder()
-		h.ServeHTTP(response, httptest.NewRequest(http.MethodGet, path, nil))
-		if got := strings.Count(response.Body.String(), `"kind":"app_failing"`); got != want {
-			t.Errorf("%s has %d entries, want %d", path, got, want)
+	h := &Troubles{Explainer: &Explainer{View: w.view}}
+	for listing, want := range map[Listing]int{{}: mostOfKind, {Unlimited: true}: 301} {
+		if got := strings.Count(lines(h.List(t.Context(), nil, listing)), " app_failing: "); got != want {
+			t.Errorf("%+v has %d entries, want %d", listing, got, want)
 		}
 	}
 }
@@ -74,7 +69,7 @@ func TestLostHostIsOneEntry(t *testing.T) {
 	}
 	w := newWorld(t, marathon, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "h2", UnreachableTime: since(time.Hour)})
 	w.troubles(led)
-	h := &Troubles{Handler: &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "h2"}[ip] }}, Own: func() []*trouble.Trouble {
+	h := &Troubles{Explainer: &Explainer{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "h2"}[ip] }}, Own: func() []*trouble.Trouble {
 		return []*trouble.Trouble{
 			{Kind: "master_missing", Severity: trouble.Severity_WARNING, Hosts: []string{"10.0.0.2"}},
 			{Kind: "dns_gone", Severity: trouble.Severity_WARNING, Hosts: []string{"10.0.0.3"}},
@@ -125,7 +120,7 @@ func TestConsequencesOfAbsentHosts(t *testing.T) {
 	w := newWorld(t, marathon, lost("S1", "h1", false), lost("S2", "h2", true), lost("S3", "10.0.0.3", false),
 		&local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S3")}, Reason: local.AgentForgotten_GONE})
 	w.troubles(led)
-	h := &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.3": "h3"}[ip] }}
+	h := &Explainer{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.3": "h3"}[ip] }}
 	want := `WARNING agent h1
   marathon: volume_unavailable volume /dumps
   marathon: job dump
@@ -154,7 +149,7 @@ func TestAlerterGetsNoOutput(t *testing.T) {
 	w := newWorld(t, marathon, agentFact("S1", func(a *local.AgentChanged) { a.Troubles = reported }))
 	w.troubles(led)
 	allocator := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return w.refusals, nil })
-	h := &Troubles{Handler: &Handler{View: w.view, Messenger: allocator.Messenger()}, Own: func() []*trouble.Trouble { return reported }}
+	h := &Troubles{Explainer: &Explainer{View: w.view, Messenger: allocator.Messenger()}, Own: func() []*trouble.Trouble { return reported }}
 	found := h.Found(t.Context(), &alerts.FindProblems{})
 	if len(found.Troubles) < 2*len(reported) || strings.Contains(found.String(), "MARKER") || !strings.Contains(lines(h.All(t.Context())), "it fails: MARKER") {
 		t.Errorf("got %v", found)
@@ -168,7 +163,7 @@ func TestSessionsOfObservers(t *testing.T) {
 		w := newWorld(t, facts...)
 		w.troubles(led)
 		var all []string
-		for _, one := range (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{Observers: []string{"agent host-of-S1", "marathon"}}).Observers {
+		for _, one := range (&Troubles{Explainer: &Explainer{View: w.view}}).Found(t.Context(), &alerts.FindProblems{Observers: []string{"agent host-of-S1", "marathon"}}).Observers {
 			all = append(all, one.Name+"="+one.Session)
 		}
 		return strings.Join(all, ", ")
@@ -194,7 +189,7 @@ func TestAlerterFindsProblemsAfterClockWasSetBack(t *testing.T) {
 		"references_missing": newWorld(t, unpublished),
 	} {
 		w.troubles(self)
-		found := (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{})
+		found := (&Troubles{Explainer: &Explainer{View: w.view}}).Found(t.Context(), &alerts.FindProblems{})
 		if len(found.Troubles) != 1 || found.Troubles[0].Kind != kind {
 			t.Errorf("got %v, want %s", found, kind)
 		}
@@ -213,7 +208,7 @@ func TestAppsOnDisconnectedAgents(t *testing.T) {
 	} {
 		w := newWorld(t, c.agent, stoppedMarathon(), task)
 		w.troubles(led)
-		found := (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{Observers: []string{"app /web", "app /db"}})
+		found := (&Troubles{Explainer: &Explainer{View: w.view}}).Found(t.Context(), &alerts.FindProblems{Observers: []string{"app /web", "app /db"}})
 		if len(found.Observers) != c.want {
 			t.Errorf("with %v, the apps %v aren't observed, want %d", c.agent, found.Observers, c.want)
 		}
@@ -225,7 +220,7 @@ func TestDomainsOfGroupsFollowTheirBalancers(t *testing.T) {
 	marathon.Troubles = []*trouble.Trouble{appTrouble("domain_unreachable", "/shop/web", "can't be reached"), {Kind: "no_balancer"}}
 	w := newWorld(t, marathon)
 	w.troubles(led)
-	folded := trouble.Fold((&Troubles{Handler: &Handler{View: w.view}}).All(t.Context()))
+	folded := trouble.Fold((&Troubles{Explainer: &Explainer{View: w.view}}).All(t.Context()))
 	if got := outline(folded); got != "CRITICAL marathon: no_balancer\n  marathon: domain_unreachable app /shop/web\n" || folded[0].Consequences[0].Group != "/shop" {
 		t.Errorf("got\n%s", got)
 	}
@@ -247,7 +242,7 @@ func TestAppsOfDisconnectedMarathon(t *testing.T) {
 	} {
 		w := newWorld(t, append([]any{agentFact("S1"), stoppedMarathon()}, facts...)...)
 		w.troubles(led)
-		all := (&Troubles{Handler: &Handler{View: w.view}}).All(t.Context())
+		all := (&Troubles{Explainer: &Explainer{View: w.view}}).All(t.Context())
 		if got := outline(trouble.Fold(all)); got != "CRITICAL marathon: framework_gone s1\n  marathon: app /shop/web\n" || all[1].Group != "/shop" || strings.Contains(lines(all), "teardown") {
 			t.Errorf("got\n%s%v", got, all)
 		}
@@ -262,7 +257,7 @@ func TestRemovedHost(t *testing.T) {
 	listed := func(revoked string, facts ...any) string {
 		w := newWorld(t, facts...)
 		w.troubles(led)
-		h := &Troubles{Handler: &Handler{View: w.view}, IsRevoked: func(host string) bool { return host == revoked }}
+		h := &Troubles{Explainer: &Explainer{View: w.view}, IsRevoked: func(host string) bool { return host == revoked }}
 		return outline(trouble.Fold(h.All(t.Context())))
 	}
 	if got := listed("", facts...); got != "WARNING agent host-of-S1\n  marathon: balancer_gone host-of-S1\n" {
@@ -288,7 +283,7 @@ func TestFailingServicesAreSeparate(t *testing.T) {
 	}))
 	w.troubles(led)
 	causes := map[string]string{}
-	for _, one := range (&Troubles{Handler: &Handler{View: w.view}}).All(t.Context()) {
+	for _, one := range (&Troubles{Explainer: &Explainer{View: w.view}}).All(t.Context()) {
 		causes[one.Key] = one.Cause
 		if one.Kind == "balancer_gone" && one.Next != "ssh host-of-S1 journalctl --unit=troupe-lb --lines=20" {
 			t.Errorf("the next step for the balancer is %q", one.Next)
@@ -308,7 +303,7 @@ func TestFullDiskIsOneEntry(t *testing.T) {
 		a.Impediment, a.Troubles = "its disk is full", []*trouble.Trouble{filling}
 	}))
 	w.troubles(led)
-	got := outline(trouble.Fold((&Troubles{Handler: &Handler{View: w.view}}).All(t.Context())))
+	got := outline(trouble.Fold((&Troubles{Explainer: &Explainer{View: w.view}}).All(t.Context())))
 	if want := "CRITICAL agent_impeded host-of-S1\n  disk_filling host-of-S1\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
@@ -338,7 +333,7 @@ func TestRebootOfDrainedHost(t *testing.T) {
 		marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host1 journalctl"}}
 		w := newWorld(t, append([]any{marathon}, c.facts...)...)
 		w.troubles(led)
-		h := &Troubles{Handler: &Handler{View: w.view, JoinedAt: func(at string) string { return map[string]string{ip: "host1"}[at] }}}
+		h := &Troubles{Explainer: &Explainer{View: w.view, JoinedAt: func(at string) string { return map[string]string{ip: "host1"}[at] }}}
 		all := h.All(t.Context())
 		if got := outline(trouble.Fold(all)); got != c.want+" agent 10.0.0.1\n  marathon: balancer_gone 10.0.0.1\n" {
 			t.Errorf("%s: got\n%s", name, got)
@@ -357,8 +352,8 @@ func TestRebootOfDrainedHost(t *testing.T) {
 func TestAgentIsExplainedByTheNameOfItsHost(t *testing.T) {
 	w := newWorld(t, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "10.0.0.2", UnreachableTime: since(time.Hour)})
 	w.troubles(led)
-	h := &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "host2"}[ip] }}
-	if got, err := h.explain(t.Context(), h.snapshot(nil), url.Values{"agent": {"host2"}}); err != nil || len(got) != 1 || got[0].Name != "10.0.0.2" {
+	h := &Explainer{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "host2"}[ip] }}
+	if got, err := h.explain(t.Context(), h.snapshot(nil), Question{Agent: "host2"}); err != nil || len(got) != 1 || got[0].Name != "10.0.0.2" {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
@@ -372,7 +367,7 @@ func TestLostRunFollowsFromItsHost(t *testing.T) {
 	}
 	w := newWorld(t, chronos, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "h2", UnreachableTime: since(time.Hour)})
 	w.troubles(led)
-	got := outline(trouble.Fold((&Handler{View: w.view}).snapshot(nil).everyTrouble(night)))
+	got := outline(trouble.Fold((&Explainer{View: w.view}).snapshot(nil).everyTrouble(night)))
 	if !strings.HasPrefix(got, "WARNING agent h2\n  chronos: job lost\nWARNING chronos: job broken\n") {
 		t.Errorf("got\n%s", got)
 	}
@@ -382,7 +377,7 @@ func TestKnownTargets(t *testing.T) {
 	w := newWorld(t, agentFact("S1"), reporting("marathon"), taskFact("F", "prod_web.instance-1", "web.prod", mesos.TaskState_TASK_RUNNING, 0, ""),
 		taskFact("F", "ct:1:0:backup:", "ChronosTask:backup", mesos.TaskState_TASK_RUNNING, 0, ""))
 	for name, want := range map[string]bool{"/": true, "/prod": true, "prod": true, "/prod/web": true, "backup": true, "/prod/wbe": false, "/prdo": false} {
-		if got := (&Troubles{Handler: &Handler{View: w.view}}).Knows(nil, name); got != want {
+		if got := (&Troubles{Explainer: &Explainer{View: w.view}}).Knows(nil, name); got != want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
@@ -400,7 +395,7 @@ func TestBlockedPortIsOneEntry(t *testing.T) {
 	for n, a := range network.Agents[:2] {
 		a.Report.FailedProbes = []*routing.FailedProbe{{AgentId: network.Agents[1-n].AgentId}}
 	}
-	h := &Troubles{Handler: &Handler{View: w.view}, Own: func() []*trouble.Trouble { return NetworkTroubles(network) }}
+	h := &Troubles{Explainer: &Explainer{View: w.view}, Own: func() []*trouble.Trouble { return NetworkTroubles(network) }}
 	folded := trouble.Fold(h.All(t.Context()))
 	want := "CRITICAL tunnel_blocked agent one\n  tunnel_blocked agent two\n  marathon: app /web\nCRITICAL marathon: app /other\n"
 	if got := outline(folded); got != want || folded[0].Next != "ssh one sudo nft list ruleset" {
@@ -415,7 +410,7 @@ func TestFirewallOfOneHostIsTheCause(t *testing.T) {
 	for n, silent := range [][]*routing.FailedProbe{{{AgentId: "2"}}, {{AgentId: "1"}, {AgentId: "3"}}, {{AgentId: "2"}}} {
 		network.Agents[n].Report.FailedProbes = silent
 	}
-	h := &Troubles{Handler: &Handler{View: w.view}, Own: func() []*trouble.Trouble { return NetworkTroubles(network) }}
+	h := &Troubles{Explainer: &Explainer{View: w.view}, Own: func() []*trouble.Trouble { return NetworkTroubles(network) }}
 	if folded := trouble.Fold(h.All(t.Context())); len(folded) != 1 || folded[0].Next != "ssh two sudo nft list ruleset" {
 		t.Errorf("got %v", folded)
 	}
@@ -430,7 +425,7 @@ func TestExpiringAuthorityIsOneEntry(t *testing.T) {
 	}
 	w := newWorld(t, facts...)
 	w.troubles(led)
-	got := outline(trouble.Fold((&Troubles{Handler: &Handler{View: w.view}}).All(t.Context())))
+	got := outline(trouble.Fold((&Troubles{Explainer: &Explainer{View: w.view}}).All(t.Context())))
 	if want := "WARNING certificate host-of-S0\n  certificate host-of-S1\nWARNING certificate host-of-S2\n"; got != want {
 		t.Errorf("got\n%s", got)
 	}

@@ -30,7 +30,7 @@ func TestReasonsNameTheMember(t *testing.T) {
 			t.Errorf("%s %s: got %+v", c[0], c[1], got)
 		}
 	}
-	s := (&Handler{View: w.view}).snapshot(nil)
+	s := (&Explainer{View: w.view}).snapshot(nil)
 	s.who = append(rights.Levels(map[string]rights.Level{"/blog": rights.Viewer}), &local.Rights{Action: rights.ViewFramework.ACL, Groups: []string{"/blog"}})
 	if got := s.heldDrain(s.agents[0]).Text; got != "its drain waits for a member of a set" {
 		t.Errorf("a viewer of another group gets %q", got)

@@ -44,7 +44,7 @@ func troublesAfter(t *testing.T, who rights.Set, steps ...any) []*trouble.Troubl
 			w.tell(step)
 		}
 	}
-	return (&Handler{View: w.view}).snapshot(who).everyTrouble(now)
+	return (&Explainer{View: w.view}).snapshot(who).everyTrouble(now)
 }
 
 func TestIncompleteSets(t *testing.T) {

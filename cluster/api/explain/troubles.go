@@ -6,27 +6,21 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
-	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
-// Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first. Package kinds
-// lists the kinds of problems. Without a leading master, each master responds with what it knows. With group=cause, the problems with
-// one cause share an entry. With all=true, the number of entries is not limited.
+// Troubles finds the problems in the cluster. Package kinds lists their kinds.
 type Troubles struct {
-	*Handler
+	*Explainer
 	// Own returns problems detected by this master's node, such as a missing ZooKeeper server. Nil: there is no
 	// detection.
 	Own func() []*trouble.Trouble
@@ -76,22 +70,24 @@ func (t *Troubles) visibleSnapshot(who rights.Set) *snapshot {
 	return s
 }
 
-func (t *Troubles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !web.Allow(w, r, http.MethodGet) {
-		return
-	}
-	if t.View.Self().Leader != nil && !t.Ready(w, r) {
-		return
-	}
-	all := t.find(r.Context(), t.visibleSnapshot(access.Rights(r)))
-	if web.Query(r).Get("group") == "cause" {
+// Listing selects the form of a list of problems.
+type Listing struct {
+	// ByCause gives the problems with one cause one entry.
+	ByCause bool
+	// Unlimited lifts the limit for the entries of each kind.
+	Unlimited bool
+}
+
+// List returns the problems that `who` may view, most severe first.
+func (t *Troubles) List(ctx context.Context, who rights.Set, listing Listing) []*trouble.Trouble {
+	all := t.find(ctx, t.visibleSnapshot(who))
+	if listing.ByCause {
 		all = trouble.Fold(all)
 	}
-	limit := mostOfKind
-	if web.Query(r).Get("all") == "true" {
-		limit = math.MaxInt
+	if listing.Unlimited {
+		return shortenedTo(math.MaxInt, all)
 	}
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, &trouble.Troubles{Troubles: shortenedTo(limit, all)})))
+	return shortened(all)
 }
 
 // All returns all problems of the cluster with their keys and causes, most severe first. Their hosts include

@@ -2,15 +2,12 @@ package explain
 
 import (
 	"io/fs"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
@@ -41,7 +38,7 @@ func lines(all []*trouble.Trouble) string {
 
 func (w *world) troubles(self *local.MasterChanged) string {
 	w.view.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Master{Master: self}}}})
-	h := &Handler{View: w.view}
+	h := &Explainer{View: w.view}
 	return lines(h.snapshot(rights.Set{}).troubles(night))
 }
 
@@ -231,7 +228,7 @@ func TestQuotasAndReservationsOfOthers(t *testing.T) {
 		w.view.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Roles{Roles: &local.RolesChanged{
 			Quotas: []*quotav1.QuotaConfig{{Role: &is.guaranteed, Guarantees: map[string]*mesos.Value_Scalar{"cpus": {Value: new(3.0)}}}}}}}}})
 		w.troubles(led)
-		h := &Troubles{Handler: &Handler{View: w.view}}
+		h := &Troubles{Explainer: &Explainer{View: w.view}}
 		s := h.visibleSnapshot(rights.Set{})
 		all := s.troubles(night)
 		h.explainWaiting(t.Context(), s, all)
@@ -250,15 +247,9 @@ func TestWaitingTasksAreExplained(t *testing.T) {
 	node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) {
 		return &local.RefusalsExplained{Refusals: []*local.Refusal{refusal("quota", "the role's limit is cpus:1", 1)}}, nil
 	})
-	h := &Troubles{Handler: &Handler{View: w.view, Messenger: node.Messenger(), Allocator: actors.PID{Name: "allocator", Address: apitest.Address},
-		Ready: func(http.ResponseWriter, *http.Request) bool { return true }}}
-	response := httptest.NewRecorder()
-	h.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/trouble", nil))
-	answer := &trouble.Troubles{}
-	if err := protojson.Unmarshal(response.Body.Bytes(), answer); err != nil {
-		t.Fatalf("%v: %s", err, response.Body)
-	}
-	if got := lines(answer.Troubles); !strings.Contains(got, "app /web waits: role dev: agent S1 (host-of-S1): the role's limit is cpus:1") || !strings.HasSuffix(got, "troupe why shop\n") {
+	h := &Troubles{Explainer: &Explainer{View: w.view, Messenger: node.Messenger(), Allocator: actors.PID{Name: "allocator", Address: apitest.Address}}}
+	found := h.List(t.Context(), nil, Listing{})
+	if got := lines(found); !strings.Contains(got, "app /web waits: role dev: agent S1 (host-of-S1): the role's limit is cpus:1") || !strings.HasSuffix(got, "troupe why shop\n") {
 		t.Errorf("got\n%s", got)
 	}
 	if !slices.Equal(waits.Troubles[0].Affected, nil) || strings.Contains(waits.Troubles[0].Text, "limit") {
@@ -272,7 +263,7 @@ func TestRevokedHost(t *testing.T) {
 		&local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S3")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "host-of-S3"},
 		agentFact("S4", func(a *local.AgentChanged) { a.Connected = false }))
 	w.troubles(led)
-	h := &Troubles{Handler: &Handler{View: w.view}, IsRevoked: func(host string) bool { return host != "host-of-S4" }}
+	h := &Troubles{Explainer: &Explainer{View: w.view}, IsRevoked: func(host string) bool { return host != "host-of-S4" }}
 	got := lines(h.visibleSnapshot(rights.Set{}).troubles(night))
 	for _, want := range []string{"--mark_gone S1\n", "--mark_gone S2\n", "--mark_gone S3\n", "ssh host-of-S4 journalctl"} {
 		if !strings.Contains(got, want) {
@@ -291,7 +282,7 @@ func TestCrashingMarathon(t *testing.T) {
 		}
 		w := newWorld(t, facts...)
 		w.troubles(led)
-		s := (&Handler{View: w.view}).snapshot(rights.Set{})
+		s := (&Explainer{View: w.view}).snapshot(rights.Set{})
 		if got := lines(s.troubles(time.Now())); strings.HasSuffix(got, "it may be crashing [] ssh s1 journalctl --unit=troupe-marathon --lines=50\n") != isReported {
 			t.Errorf("after %d crashes: %q", crashes, got)
 		}
@@ -321,7 +312,7 @@ func TestGroupsSeeFailingTasksOfTheirFrameworks(t *testing.T) {
 			for _, action := range []rights.Action{rights.ViewFramework, rights.ViewTask} {
 				viewer = append(viewer, &local.Rights{Action: action.ACL, Groups: []string{group}})
 			}
-			if got := lines((&Handler{View: w.view}).snapshot(viewer).troubles(night)); got != want {
+			if got := lines((&Explainer{View: w.view}).snapshot(viewer).troubles(night)); got != want {
 				t.Errorf("a viewer of %s got %q, want %q", group, got, want)
 			}
 		}
@@ -354,7 +345,7 @@ func TestMissingChronos(t *testing.T) {
 	w.troubles(led)
 	w.tell(gone("chronos"))
 	after := func(d time.Duration) string {
-		return lines((&Handler{View: w.view}).snapshot(nil).troubles(time.Now().Add(d)))
+		return lines((&Explainer{View: w.view}).snapshot(nil).troubles(time.Now().Add(d)))
 	}
 	const want = "WARNING framework_gone: framework chronos is disconnected, so no jobs run (if it will never run again: troupe teardown F) [] troupe why chronos\n"
 	if early, late := after(0), after(returnTime); early != "" || late != want {

@@ -16,7 +16,7 @@ import (
 type problemLister struct{ troubles *explain.Troubles }
 
 func newProblemLister(now func() time.Time) cluster.ProblemLister {
-	return problemLister{&explain.Troubles{Handler: &explain.Handler{View: view.NewOfMasterWithClock(now), Messenger: noAllocator{}}}}
+	return problemLister{&explain.Troubles{Explainer: &explain.Explainer{View: view.NewOfMasterWithClock(now), Messenger: noAllocator{}}}}
 }
 
 // Apply implements cluster.ProblemLister.
