@@ -41,7 +41,7 @@ func buildAndRun(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	return m.Run()
+	return processtest.Run(m)
 }
 
 // newTrials starts a cluster for the test, as startCluster does. If the test fails, logs and recordings are kept.

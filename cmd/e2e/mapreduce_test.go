@@ -39,8 +39,8 @@ func slowFile(t *testing.T, text string) (path string, awaitReader func() (suppl
 func TestMapReduceExample(t *testing.T) {
 	t.Parallel()
 	dir := processtest.TempDir(t)
-	if output, err := exec.Command("go", "build", "-o", dir, "../examples/mapreduce").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
+	if _, err := processtest.Build(t.Context(), dir, "cmd/examples/mapreduce"); err != nil {
+		t.Fatal(err)
 	}
 	e := electThemselves(t, 3, 0)
 	var inputs []string

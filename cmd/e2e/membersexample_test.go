@@ -34,8 +34,8 @@ func TestMembersExample(t *testing.T) {
 	}
 	dir, registry := processtest.TempDir(t), imagetest.Serve(t, nil)
 	image := registry.Push("db", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
-	if output, err := exec.Command("go", "build", "-o", dir, "../examples/members").CombinedOutput(); err != nil {
-		t.Fatalf("build the example: %v: %s", err, output)
+	if _, err := processtest.Build(t.Context(), dir, "cmd/examples/members"); err != nil {
+		t.Fatal(err)
 	}
 	c := &shared{team: team{dir: dir}, secrets: map[string]string{}}
 	write(t, filepath.Join(dir, "ops"), "ops secret\n")

@@ -1,11 +1,10 @@
 package main
 
 import (
-	"os/exec"
-	"path/filepath"
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/package/machine"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 // meet makes each task of a gang connect to all of them by name, and check that they have the same secret.
@@ -68,11 +67,9 @@ func (a *application) runFramework() {
 
 // putProgram installs one of the examples on a machine.
 func (a *application) putProgram(m *machine.Machine, name string) {
-	program := filepath.Join(a.t.TempDir(), name)
-	build := exec.CommandContext(a.t.Context(), "go", "build", "-o", program, "github.com/troupe-project/troupe/cmd/examples/"+name)
-	build.Env = append(build.Environ(), "CGO_ENABLED=0")
-	if output, err := build.CombinedOutput(); err != nil {
-		a.t.Fatalf("build %s: %v: %s", name, err, output)
+	program, err := processtest.Build(a.t.Context(), a.t.TempDir(), "cmd/examples/"+name)
+	if err != nil {
+		a.t.Fatal(err)
 	}
 	m.Put(program, "/usr/local/bin/"+name)
 	m.MustRun("chmod 755 /usr/local/bin/" + name)

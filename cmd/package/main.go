@@ -80,7 +80,12 @@ func makeAll(dir string, architectures []string, number string, kinds []string) 
 		}
 		programs = append(programs, p)
 	}
+	return writeAll(dir, programs, kinds)
+}
+
+func writeAll(dir string, programs []program, kinds []string) error {
 	for _, kind := range kinds {
+		var err error
 		if kind == "image" {
 			err = writeImage(filepath.Join(dir, "troupe"), programs, authorities)
 		} else {
@@ -113,6 +118,10 @@ func (p program) build(system string, flags ...string) error {
 	if err := run([]string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + p.architecture, "GOAMD64=v1", "GOARM64=v8.0"}, "go", arguments...); err != nil {
 		return err
 	}
+	return p.writeCopyright()
+}
+
+func (p program) writeCopyright() error {
 	text, err := copyright(p.path)
 	if err != nil {
 		return err

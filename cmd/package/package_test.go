@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,17 +13,30 @@ import (
 	"github.com/troupe-project/troupe/cmd/package/machine"
 	"github.com/troupe-project/troupe/isolation/gpu/nvml"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/version"
 )
+
+func TestMain(m *testing.M) { os.Exit(processtest.Run(m)) }
 
 // makePackages builds the packages for each version.
 func makePackages(t *testing.T, kinds []string, versions ...string) string {
 	t.Helper()
 	hosttest.NeedRoot(t, "to install packages")
 	t.Chdir("../..")
-	folder := t.TempDir()
-	for _, version := range versions {
-		if err := makeAll(folder, []string{runtime.GOARCH}, version, kinds); err != nil {
+	folder, built := t.TempDir(), t.TempDir()
+	for _, command := range []string{"cmd/troupe", "cmd/troupe-gpus"} {
+		if _, err := processtest.Build(t.Context(), built, command); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := program{architecture: runtime.GOARCH, path: filepath.Join(built, "troupe")}
+	if err := p.writeCopyright(); err != nil {
+		t.Fatal(err)
+	}
+	for _, number := range versions {
+		p.version = cmp.Or(number, version.Number)
+		if err := writeAll(folder, []program{p}, kinds); err != nil {
 			t.Fatal(err)
 		}
 	}

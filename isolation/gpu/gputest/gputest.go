@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/gpu/nvml"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 //go:embed testdata/nvml.c
@@ -40,11 +41,9 @@ func Library(t testing.TB) string {
 // Program builds troupe-gpus and returns its path.
 func Program(t testing.TB) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), nvml.Program)
-	build := exec.Command("go", "build", "-o", path, "github.com/troupe-project/troupe/cmd/"+nvml.Program)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", nvml.Program, err, output)
+	path, err := processtest.Build(t.Context(), t.TempDir(), "cmd/troupe-gpus")
+	if err != nil {
+		t.Fatal(err)
 	}
 	return path
 }

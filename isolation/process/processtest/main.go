@@ -24,20 +24,20 @@ const supervisors = 2
 
 // Main runs the tests of a package, and kills all processes that they left. Cleanup functions can't do this after a
 // panic, after -timeout, or if the tests are killed. The temporary files of the tests are in memory, because daemons
-// report a full disk and delete sandboxes and images there. Call it in TestMain:
+// report a full disk and delete sandboxes and images there. Main includes Run. Call it in TestMain:
 //
 //	func TestMain(m *testing.M) { os.Exit(processtest.Main(m)) }
 func Main(m *testing.M) int {
 	depth, _ := strconv.Atoi(os.Getenv(depthVariable))
 	if depth >= supervisors {
-		return m.Run()
+		return Run(m)
 	}
 	status, err := supervise(depth + 1)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "run the tests in a child process:", err)
 		return 1
 	}
-	return status
+	return dependOnSources(status)
 }
 
 // supervise runs this test program again, and kills its descendants after it has exited.
