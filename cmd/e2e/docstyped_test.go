@@ -18,8 +18,8 @@ func typed(line string) string {
 		// In another module, Go compiles all of Troupe again, which takes minutes. TestCustomProgram and the tests
 		// of the greeter build and run the same code.
 		return "go list -deps -test . > /dev/null"
-	case strings.HasSuffix(line, "go test -short ./..."):
-		return `grep -q '^[^#]*go test -short ./... ' "$REPOSITORY/.ci/run"`
+	case strings.Contains(line, "go test -short ./..."):
+		return `grep -qF "{ ` + strings.TrimPrefix(line, "CGO_ENABLED=0 ") + ` " "$REPOSITORY/.ci/run"`
 	case words[0] == "./mine":
 		return "grep -q program.Main main.go"
 	case isTroupe && words[1] == "simulate" && !strings.Contains(line, "--seed="):

@@ -1,20 +1,22 @@
-package mesos
+package mesos_test
 
 import (
 	"slices"
 	"testing"
+
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 func TestSubscribedRoles(t *testing.T) {
-	multiRole := []*FrameworkInfo_Capability{{Type: FrameworkInfo_Capability_MULTI_ROLE.Enum()}}
+	multiRole := []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}}
 	for _, tc := range []struct {
-		info *FrameworkInfo
+		info *mesos.FrameworkInfo
 		want []string
 	}{
-		{&FrameworkInfo{}, []string{"*"}},
-		{&FrameworkInfo{Role: new("eng")}, []string{"eng"}},
-		{&FrameworkInfo{Roles: []string{"b", "a", "b"}, Capabilities: multiRole}, []string{"a", "b"}},
-		{&FrameworkInfo{Capabilities: multiRole}, nil}, // subscribed without a role, so it receives no offers yet
+		{&mesos.FrameworkInfo{}, []string{"*"}},
+		{&mesos.FrameworkInfo{Role: new("eng")}, []string{"eng"}},
+		{&mesos.FrameworkInfo{Roles: []string{"b", "a", "b"}, Capabilities: multiRole}, []string{"a", "b"}},
+		{&mesos.FrameworkInfo{Capabilities: multiRole}, nil}, // subscribed without a role, so it receives no offers yet
 	} {
 		if got := tc.info.SubscribedRoles(); !slices.Equal(got, tc.want) {
 			t.Errorf("%v: %q, want %q", tc.info, got, tc.want)
