@@ -97,7 +97,7 @@ tasks:
   simulate:
     desc: Simulate clusters with all faults for SEEDS new seeds, each twice, and outside CI all seeds that have ever failed (SEEDS=1000 task simulate)
     cmds:
-      - test -n "$CI" || TROUPE_SLOW=simulation go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/cluster
+      - test -n "$CI" || TROUPE_SLOW=simulation go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/scenarios
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --masters=2 --agents=4 --frameworks=3 --hours=0.05 --pause=2secs --faults=panic {{.CLI_ARGS}}
@@ -111,6 +111,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --snapshotter --hours=2 --pause=1mins --calm=30mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --members --hours=0.25 --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --masters=2 --agents=3 --frameworks=0 --rollouts --hours=0.05 --pause=1mins --calm=20mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=8 --frameworks=0 --rollouts --members --volumes --hours=0.25 --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=2 --frameworks=0 --revisions --hours=0.04 --pause=1mins --calm=15mins {{.CLI_ARGS}}
 
   release-check:

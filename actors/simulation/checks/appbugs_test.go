@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -255,7 +256,8 @@ func runApps(t *testing.T, seed uint64, sorts string, planted *bug) error {
 		}
 	}
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 1, Agents: 5, Marathon: true, Storm: storm, Calm: 20 * time.Minute, Faults: faults,
+		Seed: seed, Masters: 1, Agents: 5, Storm: storm, Calm: 20 * time.Minute, Faults: faults,
+		Scenarios: []scenarios.Spec{scenarios.Marathon},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -313,7 +315,8 @@ func TestFormerMarathonFailures(t *testing.T) {
 		700053, // An app whose deployment was replaced before it started lost an instance because of the old target.
 	} {
 		c, err := cluster.New(cluster.Options{
-			Seed: seed, Masters: 1, Agents: 3, Marathon: true, Storm: 30 * time.Minute, Calm: cluster.DefaultCalm, Faults: cluster.AllFaults,
+			Seed: seed, Masters: 1, Agents: 3, Storm: 30 * time.Minute, Calm: cluster.DefaultCalm, Faults: cluster.AllFaults,
+			Scenarios: []scenarios.Spec{scenarios.Marathon},
 		})
 		if err != nil {
 			t.Fatal(err)

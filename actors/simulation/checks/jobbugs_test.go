@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
@@ -91,7 +92,8 @@ func runJobs(t *testing.T, seed uint64, sorts string, planted *bug) error {
 		t.Fatal(err)
 	}
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 1, Agents: 3, Chronos: true, Storm: 10 * time.Minute, Calm: 15 * time.Minute, Faults: faults, Pause: 20 * time.Second,
+		Seed: seed, Masters: 1, Agents: 3, Storm: 10 * time.Minute, Calm: 15 * time.Minute, Faults: faults, Pause: 20 * time.Second,
+		Scenarios: []scenarios.Spec{scenarios.Chronos},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -83,7 +84,8 @@ func setVariable(task *mesos.TaskInfo, name, value string) {
 func runMembers(t *testing.T, seed uint64, planted *bug) error {
 	t.Helper()
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 3, Agents: 5, Members: true, Storm: 15 * time.Minute, Calm: 20 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Seed: seed, Masters: 3, Agents: 5, Storm: 15 * time.Minute, Calm: 20 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Scenarios: []scenarios.Spec{scenarios.Members},
 		Recorders: []actors.Recorder{checks.New()},
 	})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -89,7 +90,8 @@ func misloadParts(modify func(*pb.StartOperation, *pb.Part)) func() mistake {
 func runOperations(t *testing.T, seed uint64, planted func() mistake) error {
 	t.Helper()
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 3, Agents: 3, Operations: true, Storm: 5 * time.Minute, Calm: 8 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Seed: seed, Masters: 3, Agents: 3, Storm: 5 * time.Minute, Calm: 8 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Scenarios: []scenarios.Spec{scenarios.Operations},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	chronospb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
@@ -82,7 +83,8 @@ func misreadRevisions(modify func(*wire.RevisionsChanged, *references.Revision))
 func runRevisions(t *testing.T, seed uint64, b *bug) error {
 	t.Helper()
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 3, Agents: 2, Revisions: true, Storm: 144 * time.Second, Calm: 15 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Seed: seed, Masters: 3, Agents: 2, Storm: 144 * time.Second, Calm: 15 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Scenarios: []scenarios.Spec{scenarios.Revisions},
 	})
 	if err != nil {
 		t.Fatal(err)

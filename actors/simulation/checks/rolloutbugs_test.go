@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -72,7 +73,8 @@ func misload[M proto.Message](prefix string, modify func(M)) func() mistake {
 func runRollouts(t *testing.T, seed uint64, planted func() mistake) error {
 	t.Helper()
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 2, Agents: 3, Rollouts: true, Storm: 3 * time.Minute, Calm: 20 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Seed: seed, Masters: 2, Agents: 3, Storm: 3 * time.Minute, Calm: 20 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Scenarios: []scenarios.Spec{scenarios.Rollouts},
 	})
 	if err != nil {
 		t.Fatal(err)

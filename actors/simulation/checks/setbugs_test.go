@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -42,7 +43,8 @@ var setBugs = []*bug{
 func runSets(t *testing.T, seed uint64, planted func() mistake) error {
 	t.Helper()
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 3, Agents: 4, Sets: true, Storm: 20 * time.Minute, Calm: 25 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Seed: seed, Masters: 3, Agents: 4, Storm: 20 * time.Minute, Calm: 25 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Scenarios: []scenarios.Spec{scenarios.Sets},
 		Recorders: []actors.Recorder{checks.New()},
 	})
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/actors/snapshotter"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
@@ -114,7 +115,10 @@ func misloadRecord(modify func(*snapshots.Record)) func() mistake {
 // runSnapshotter simulates the cluster that `task simulate` uses for the snapshotter.
 func runSnapshotter(t *testing.T, seed uint64, planted func() mistake) error {
 	t.Helper()
-	options := cluster.Options{Seed: seed, Masters: 3, Agents: 3, Snapshotter: true, Storm: 2 * time.Hour, Calm: 30 * time.Minute, Pause: time.Minute}
+	options := cluster.Options{
+		Seed: seed, Masters: 3, Agents: 3, Storm: 2 * time.Hour, Calm: 30 * time.Minute, Pause: time.Minute,
+		Scenarios: []scenarios.Spec{scenarios.Snapshotter},
+	}
 	options.Faults = cluster.AllFaults.Possible(options)
 	c, err := cluster.New(options)
 	if err != nil {

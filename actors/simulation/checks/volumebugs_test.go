@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -140,9 +141,13 @@ func skipLastPass() mistake {
 
 func operateVolumes(t *testing.T, seed uint64, snapshots bool, planted *bug) error {
 	t.Helper()
+	specs := []scenarios.Spec{scenarios.Volumes}
+	if snapshots {
+		specs = append(specs, scenarios.Snapshots)
+	}
 	c, err := cluster.New(cluster.Options{
-		Seed: seed, Masters: 3, Agents: 5, Volumes: true, Storm: 30 * time.Minute, Calm: 12 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
-		Snapshots: snapshots,
+		Seed: seed, Masters: 3, Agents: 5, Storm: 30 * time.Minute, Calm: 12 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Scenarios: specs,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,213 +1,76 @@
 package cluster
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
+	"context"
 	"time"
 
-	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/simulation"
-	"github.com/troupe-project/troupe/actors/simulation/apps"
-	"github.com/troupe-project/troupe/actors/simulation/coordination"
-	"github.com/troupe-project/troupe/actors/simulation/jobs"
-	"github.com/troupe-project/troupe/actors/simulation/workload"
+	"github.com/troupe-project/troupe/actors/simulation/internal/engine"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // Cluster is a simulated world with a Troupe cluster.
 type Cluster struct {
-	World   *simulation.World
+	World *simulation.World
+	// Options are the options that New has received.
 	Options Options
 
-	coordination *coordination.Service
-	service      *simulation.Node
-	masters      []*simulation.Node
-	members      []*quorumMember // one per master with a built-in quorum; otherwise empty
-	cloned       bool            // the hosts of masters are clones of one image
-	agents       []*agentHost
-	frameworks   []*frameworkHost
-	operators    *operators
-	storm        *storm
-	memberApp    *memberWorkload // nil without Options.Members
-	sets         *setChecker
-	guests       *guestWatch
-	hasMarathon  bool
-	apps         *apps.Client       // nil without Marathon
-	jobs         *jobs.Client       // nil without Chronos
-	volumes      *volumeWorkload    // nil without Options.Volumes
-	rollouts     *rolloutWorkload   // nil without Options.Rollouts
-	alerts       *alertWorkload     // nil without Options.Alerts
-	operations   *operationWorkload // nil without Options.Operations
-	revisions    *revisionWorkload  // nil without Options.Revisions
-	snapshotter  *snapshotWorkload  // nil without Options.Snapshotter
+	engine *engine.Cluster
 }
 
 // New returns a cluster in which nothing has happened yet. It returns the same errors as Options.Validate, except for
 // faults without a possible target: AddFramework can still add one, and Run checks this again.
 func New(options Options) (*Cluster, error) {
-	options.Pause = cmp.Or(options.Pause, DefaultPause)
-	if err := options.validateSizes(); err != nil {
+	c, err := engine.New(options)
+	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{coordination: coordination.New(0)}
-	c.sets, c.guests = newSetChecker(c), &guestWatch{cluster: c}
-	options.Recorders = slices.Concat([]actors.Recorder{c.guests}, options.Recorders, []actors.Recorder{c.sets}) // A refusal explains other failures.
-	if options.Marathon {
-		c.apps = apps.NewClient()
-		c.apps.Network = options.Network
-		options.Recorders = append(options.Recorders, c.apps)
-	}
-	if options.Chronos {
-		c.jobs = jobs.NewClient()
-		options.Recorders = append(options.Recorders, c.jobs)
-	}
-	if options.Operations {
-		c.operations = newOperationWorkload(c)
-		options.Recorders = append(options.Recorders, c.operations)
-	}
-	if options.Members {
-		c.memberApp = newMemberWorkload(c)
-		options.Recorders = append(options.Recorders, c.memberApp)
-	}
-	if options.Rollouts {
-		c.rollouts = newRolloutWorkload(c)
-		options.Recorders = append(options.Recorders, c.rollouts)
-	}
-	if options.Revisions {
-		c.revisions = newRevisionWorkload(c)
-		options.Recorders = append(options.Recorders, c.revisions)
-	}
-	network := &networkChecker{cluster: c, removed: map[string]bool{}}
-	ports := &portChecker{cluster: c, terms: map[actors.PID]*portTerm{}}
-	if options.Network {
-		options.Recorders = append(options.Recorders, network, ports)
-	}
-	if options.Quorum {
-		options.Recorders = append(options.Recorders, logRules{c})
-	}
-	if options.Faults.Has(Panic) {
-		options.Recorders = append(options.Recorders, &panicChecker{cluster: c, tasks: map[hostedTask]*watchedTask{}})
-	}
-	c.Options = options
-	c.World = simulation.New(simulation.Options{Seed: options.Seed, Shuffle: true, Encode: options.Encode, Recorders: options.Recorders})
-	c.decideRoles(c.World.Dice("roles"))
-	c.cloned = options.Quorum && options.Faults.Has(Outage) && c.World.Dice("image").Intn(4) == 0
-	c.storm = newStorm(c)
-	if options.Alerts != nil {
-		c.alerts = newAlertWorkload(c)
-	}
-	if options.Snapshotter {
-		c.snapshotter = newSnapshotWorkload(c)
-	}
-	c.service = c.World.AddNode("10.0.0.1:2181", c.coordination.Kinds())
-	c.service.Boot(func(n *simulation.Node) { n.Spawn(coordination.Name, coordination.Kind, nil) })
-	for i := range options.Masters {
-		c.masters = append(c.masters, c.addMaster(i))
-	}
-	for i := range options.Agents {
-		c.agents = append(c.agents, c.addAgent(i))
-	}
-	for i := range options.Frameworks {
-		c.frameworks = append(c.frameworks, c.addFramework(i))
-	}
-	if options.Sets {
-		c.addSets()
-	}
-	if c.apps != nil {
-		c.addMarathon()
-	}
-	if options.Network {
-		network.watch()
-		ports.watch()
-	}
-	if c.jobs != nil {
-		c.addChronos()
-	}
-	if options.Volumes {
-		c.volumes = c.addVolumeWorkload()
-	}
-	if c.alerts != nil {
-		c.alerts.start()
-	}
-	if c.operations != nil {
-		c.operations.start()
-	}
-	if c.snapshotter != nil {
-		c.snapshotter.start()
-	}
-	if c.memberApp != nil {
-		c.memberApp.start()
-	}
-	if c.rollouts != nil {
-		c.rollouts.start()
-	}
-	if c.revisions != nil {
-		c.revisions.start()
-	}
-	if len(options.NamedVolumes) > 0 {
-		c.requireMarathon()
-	}
-	if options.Faults.Has(Operators) {
-		c.operators = c.addOperators()
-	}
-	if options.Quorum {
-		c.service = c.masters[0] // There is no separate coordination service.
-	}
-	return c, nil
+	return &Cluster{World: c.World, Options: options, engine: c}, nil
 }
 
-// address returns the address of the i-th node of a kind. Each kind has its own block of networks.
-func address(block, i, port int) string {
-	return fmt.Sprintf("10.%d.%d.%d:%d", block+i/(250*250), i/250%250, 1+i%250, port)
+// Guest is a framework of the caller. It has the methods of its simulation.Node, such as Crash and Restart. Its method Outcome returns the
+// framework's result; nil if it has not finished, or was restarted.
+type Guest = engine.Guest
+
+// AddFramework adds a framework on its own node, where it is affected by faults like the others. After a crash, it
+// restarts with its ID and a new scheduler, like a supervised process. It also restarts one second after its master or
+// its store has ended it. Data that the scheduler needs after a restart must be stored (framework.Restoring) or kept by
+// newScheduler. The store has latency, and fails like a disk. A caller that crashes the node must also restart it: Run
+// only ends its own faults. A framework that belongs to a group (framework.SetGroup) is confined, like that of a deployer.
+//
+// The default for the User in info is root. Run fails with the master's reason if it refuses the first subscription. The cluster gets
+// Marathon when the framework asks for a volume.
+func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() framework.Scheduler) *Guest {
+	return c.engine.AddFramework(info, newScheduler)
 }
 
-// servicePID returns the PID of the coordination service for a master. With a built-in quorum, it is on the master's
-// own node.
-func (c *Cluster) servicePID(master *simulation.Node) string {
-	if c.Options.Quorum {
-		return master.PID(coordination.Name).Text()
-	}
-	return actors.PID{Name: coordination.Name, Address: c.service.Address()}.Text()
+// AddProgram is like AddFramework for the scheduler of a program and its children. A panic of a child fails the run only
+// with the policy EndProcess. executors.AddProgram adds the program's executor.
+func (c *Cluster) AddProgram(info *mesos.FrameworkInfo, program sdk.Program) *Guest {
+	return c.engine.AddProgram(info, program)
 }
 
-// Leader returns the node of the leading master according to the coordination service or, with a built-in quorum, the
-// master itself; nil if there is none.
-func (c *Cluster) Leader() *simulation.Node {
-	for i, member := range c.members {
-		if member.speaker.Leading() && c.masters[i].Running() {
-			return c.masters[i]
-		}
-	}
-	text, _ := c.coordination.Leader()
-	pid, err := actors.ParsePID(text)
-	if err != nil {
-		return nil
-	}
-	return c.World.Node(pid.Address)
-}
+// Drain drains the agent of a host, such as agent-0, like `troupe drain`, and reactivates it after the duration. The drain waits for the
+// members of sets. Call it during the run, with World.After. The run fails if the host doesn't exist.
+func (c *Cluster) Drain(host string, duration time.Duration) { c.engine.Drain(host, duration) }
 
-// rebootAfter is the delay before an init system restarts a process that has exited by itself.
-const rebootAfter = time.Second
+// Leader returns the node of the leading master; nil if there is none.
+func (c *Cluster) Leader() *simulation.Node { return c.engine.Leader() }
 
-// keep restarts the node whenever it has exited by itself.
-func (c *Cluster) keep(n *simulation.Node) {
-	n.OnEnd(func(string) {
-		lives := n.Lives()
-		c.World.After(rebootAfter, func() {
-			if !n.Running() && n.Lives() == lives && c.storm.down[n] == 0 {
-				n.Restart()
-			}
-		})
-	})
-}
+// Progress has the Elapsed and Total virtual time of a run, the numbers of its Events and Faults, and whether its Calm has begun.
+type Progress = engine.Progress
 
-// Workloads returns the goals of the frameworks and their progress, except for frameworks added by the caller.
-func (c *Cluster) Workloads() []*workload.Workload {
-	var all []*workload.Workload
-	for _, f := range c.frameworks {
-		if f.workload != nil {
-			all = append(all, f.workload)
-		}
-	}
-	return all
-}
+// Progress returns the current progress of the run.
+func (c *Cluster) Progress() Progress { return c.engine.Progress() }
+
+// Run executes the storm, the calm and the final checks. It returns the first violation, or an error if ctx is
+// canceled. Run frequently calls tell, which may be nil.
+func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error { return c.engine.Run(ctx, tell) }
+
+// Count is the number N of faults of the kind Fault.
+type Count = engine.Count
+
+// Faults returns the number of faults so far, by kind.
+func (c *Cluster) Faults() []Count { return c.engine.Faults() }

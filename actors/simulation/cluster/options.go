@@ -1,186 +1,62 @@
 package cluster
 
-import (
-	"errors"
-	"fmt"
-	"time"
+import "github.com/troupe-project/troupe/actors/simulation/internal/engine"
 
-	"google.golang.org/protobuf/proto"
+// Options are the options of a run. Their method Validate describes the first impossible one.
+//
+//	Seed             determines all random choices
+//	Masters, Agents  the numbers of nodes, including standby masters
+//	Frameworks       the number of frameworks with random goals, in addition to those of AddFramework
+//	Quorum           enables the masters' built-in quorum, which replaces the coordination service
+//	Network          provides the network "troupe"
+//	Secrets          the names of the secrets that exist, such as lab/token
+//	NamedVolumes     the names of the volumes that exist on the host agent-0, such as lab/data
+//	Storm, Calm      the duration of the phase with faults, and the time to converge afterwards
+//	Faults, Pause    the kinds of faults, and the average time between them (default: DefaultPause)
+//	Recorders        recorders and checkers, such as checks.New()
+//	Encode           encodes and decodes the messages between nodes, which is slower
+//	MasterConfig     settings of the masters that differ from the defaults
+type Options = engine.Options
 
-	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/messages/local"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
-)
-
-// Options are the options of a run.
-type Options struct {
-	Seed uint64
-	// Masters, Agents and Frameworks are the numbers of nodes. Masters includes standby masters.
-	Masters, Agents, Frameworks int
-	// Quorum enables the masters' built-in quorum, which replaces the coordination service.
-	Quorum bool
-	// Marathon adds Marathon, with clients that request apps. It is not included in Frameworks.
-	Marathon bool
-	// Chronos adds Chronos, with clients that request jobs. It is not included in Frameworks.
-	Chronos bool
-	// Network adds a router to each agent, and puts Marathon's apps on the network "troupe".
-	Network bool
-	// Volumes adds Marathon and Chronos with writers on named volumes, a random operator, and faults of disks. Copies of disks
-	// and restored backups violate the assumptions of package checks, so it has its own checks, and no other frameworks.
-	Volumes bool
-	// Snapshots makes the operator of Volumes also take snapshots, and restore them while the apps run.
-	Snapshots bool
-	// Alerts adds the alerter, and Marathon and Chronos with problems that begin and end at random. It returns the lister for a
-	// new term of a master with this clock. The cluster has its own checks, and no other frameworks.
-	Alerts func(now func() time.Time) ProblemLister
-	// Operations adds Marathon with an operator that renames apps, stops, starts and restarts a group, and updates apps with
-	// rollbacks. Marathon, masters and hosts also fail between the steps. The cluster has no other frameworks.
-	Operations bool
-	// Sets adds two frameworks that keep updating the members of a set, and more drains and failovers of the master. They are not
-	// included in Frameworks. The limits of all sets are checked also without this option.
-	Sets bool
-	// Snapshotter adds the snapshotter, with a repository that fails, and an operator that takes, restores, deletes and prunes
-	// snapshots. The masters are also restored from older backups. The cluster has its own checks, and no frameworks.
-	Snapshotter bool
-	// Members adds Marathon with an operator of an app with members, and Chronos with a job that tries to write to one of their
-	// volumes. The cluster has no other frameworks.
-	Members bool
-	// Rollouts adds Marathon with an operator whose updates of an app fail. Marathon also fails at their steps. The cluster has its own
-	// checks, and no other frameworks. The calm ends as soon as the checks pass.
-	Rollouts bool
-	// Revisions adds Marathon and Chronos with a client that applies a project, and dies between its requests. Servers also fail at the
-	// steps of revisions. The cluster has its own checks, and no other frameworks. The calm ends as soon as the checks pass.
-	Revisions bool
-	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
-	Secrets []string
-	// NamedVolumes contains the names of volumes, such as lab/data, that an operator creates on the host agent-0. It adds Marathon
-	// without apps. Volumes that a framework asks for need no entry.
-	NamedVolumes []string
-	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
-	Storm, Calm time.Duration
-	// Faults contains the kinds of faults during the storm. It can be empty.
-	Faults Faults
-	// Pause is the average time between faults. Default: DefaultPause.
-	Pause time.Duration
-	// Recorders contains the recorders and checkers. By default, there are none, and messages are not checked.
-	Recorders []actors.Recorder
-	// Encode encodes and decodes messages between nodes, which is slower.
-	Encode bool
-	// MasterConfig contains settings of the masters that differ from the defaults. It can be nil. As with troupe-master,
-	// the timeout for contended offers is ten seconds; a negative one turns it off.
-	MasterConfig *local.MasterConfig
-}
-
-// Default options.
 const (
-	DefaultPause = 5 * time.Second
-	// DefaultCalm is longer than the longest recovery. An agent that doesn't return is removed after 10 minutes. A job
-	// that hangs is killed after 15 minutes, and may hang twice before it runs for 10 minutes.
-	DefaultCalm = 45 * time.Minute
+	// DefaultPause is the default of Options.Pause.
+	DefaultPause = engine.DefaultPause
+	// DefaultCalm is a value for Options.Calm that is longer than the longest recovery.
+	DefaultCalm = engine.DefaultCalm
+	// GarbagePercent is the recommended GOGC for simulations.
+	GarbagePercent = engine.GarbagePercent
 )
 
-// GarbagePercent is the recommended GOGC for simulations: the heap grows to five times the live memory before a garbage
-// collection. A simulation is CPU-bound and doesn't share the machine.
-const GarbagePercent = 400
+// Fault is a kind of fault.
+type Fault = engine.Fault
 
-// The largest cluster fits approximately into the memory of a typical machine.
+// The kinds of faults. docs/frameworks/simulation.md describes their effects.
 const (
-	maxMasters    = 9
-	maxAgents     = 100_000
-	maxFrameworks = 10_000
-	maxStorm      = 10 * 365 * 24 * time.Hour
-	leastPause    = time.Millisecond
+	Delay             = engine.Delay
+	Loss              = engine.Loss
+	Duplicate         = engine.Duplicate
+	Reorder           = engine.Reorder
+	Partition         = engine.Partition
+	OneWay            = engine.OneWay
+	Crash             = engine.Crash
+	Freeze            = engine.Freeze
+	Clock             = engine.Clock
+	SlowDisk          = engine.SlowDisk
+	TornDisk          = engine.TornDisk
+	Executor          = engine.Executor
+	FrameworkFailover = engine.FrameworkFailover
+	MasterFailover    = engine.MasterFailover
+	Operators         = engine.Operators
+	Outage            = engine.Outage
+	Panic             = engine.Panic
 )
 
-// Validate returns an error that describes the first impossible option, or nil.
-func (o Options) Validate() error {
-	if err := o.validateSizes(); err != nil {
-		return err
-	}
-	return o.validateFaults()
-}
+// Faults is a set of kinds of faults, such as 1<<Crash | 1<<Partition. Its method Possible returns those that a cluster with given options
+// can have.
+type Faults = engine.Faults
 
-func (o Options) validateSizes() error {
-	switch {
-	case o.Masters < 1 || o.Masters > maxMasters:
-		return fmt.Errorf("%d masters: expected 1 to %d", o.Masters, maxMasters)
-	case o.Agents < 0 || o.Agents > maxAgents:
-		return fmt.Errorf("%d agents: expected 0 to %d", o.Agents, maxAgents)
-	case o.Frameworks < 0 || o.Frameworks > maxFrameworks:
-		return fmt.Errorf("%d frameworks: expected 0 to %d", o.Frameworks, maxFrameworks)
-	case o.Marathon && o.Agents == 0:
-		return errors.New("apps on Marathon require at least one agent")
-	case o.Chronos && o.Agents == 0:
-		return errors.New("jobs on Chronos require at least one agent")
-	case o.Volumes && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Frameworks > 0):
-		return errors.New("the operator of volumes requires at least one agent, and no other frameworks")
-	case o.Alerts != nil && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Frameworks > 0):
-		return errors.New("the checks of alerts require at least one agent, and no other frameworks")
-	case o.Operations && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Frameworks > 0):
-		return errors.New("the checks of operations require at least one agent, and no other frameworks")
-	case o.Sets && (o.Agents == 0 || o.Volumes || o.Alerts != nil || o.Operations):
-		return errors.New("sets require at least one agent, and can't be combined with the checks of volumes, alerts or operations")
-	case o.Snapshotter && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Frameworks > 0):
-		return errors.New("the checks of the snapshotter require at least one agent, and no frameworks")
-	case o.Members && (o.Agents < 4 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
-		o.Frameworks > 0):
-		return errors.New("the checks of members require at least four agents, and no other frameworks")
-	case len(o.NamedVolumes) > 0 && (o.Agents == 0 || o.Marathon || o.Volumes || o.Alerts != nil || o.Operations || o.Snapshotter || o.Members):
-		return errors.New("named volumes require at least one agent, and can't be combined with another workload of Marathon or the snapshotter")
-	case o.Rollouts && (o.Agents < 3 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
-		o.Members || len(o.NamedVolumes) > 0 || o.Frameworks > 0):
-		return errors.New("the checks of rollouts require at least three agents, and no other frameworks")
-	case o.Revisions && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
-		o.Members || o.Rollouts || len(o.NamedVolumes) > 0 || o.Frameworks > 0):
-		return errors.New("the checks of revisions require at least one agent, and no other frameworks")
-	case o.Snapshots && !o.Volumes:
-		return errors.New("snapshots require the operator of volumes")
-	case o.Frameworks > 0 && o.Agents == 0:
-		return fmt.Errorf("%d frameworks require at least one agent for their tasks", o.Frameworks)
-	case o.Storm <= 0 || o.Storm > maxStorm:
-		return fmt.Errorf("duration of fault injection %v: expected more than 0, and at most ten years", o.Storm)
-	case o.Calm < 0:
-		return fmt.Errorf("recovery time %v: must not be negative", o.Calm)
-	case o.Pause != 0 && o.Pause < leastPause:
-		return fmt.Errorf("pause of %v between faults: expected at least %v", o.Pause, leastPause)
-	}
-	return nil
-}
+// AllFaults contains all faults of the environment. Add 1<<Panic for defects of Troupe itself.
+const AllFaults = engine.AllFaults
 
-func (o Options) validateFaults() error {
-	for _, f := range o.Faults.list() {
-		if reason := f.impossible(o); reason != "" {
-			return fmt.Errorf("faults of type %s: %s", f, reason)
-		}
-	}
-	return nil
-}
-
-// roles contains the possible roles of the frameworks.
-var roles = []string{"analytics", "web", "web/front", "batch"}
-
-// decideRoles adds random weights and quotas to the registry, as if operators had set them before the first election.
-// The guarantees fit into the cluster together, and each limit is sufficient for any single task.
-func (c *Cluster) decideRoles(dice *actors.Dice) {
-	cpus := float64(c.Options.Agents) * cpusOfAgent
-	for _, role := range roles {
-		if dice.Intn(2) == 0 {
-			c.put("weight/"+role, &mesos.WeightInfo{Role: &role, Weight: proto.Float64([]float64{0.5, 2, 5}[dice.Intn(3)])})
-		}
-		if role == "web" || role == "web/front" || dice.Intn(3) > 0 {
-			continue // A role's quota also applies to its subroles, and would have to be consistent with theirs.
-		}
-		c.put("quota/"+role, &quotav1.QuotaConfig{
-			Role:       &role,
-			Guarantees: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(cpus / 10)}},
-			Limits:     map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(cpus * 6 / 10)}},
-		})
-	}
-}
-
-func (c *Cluster) put(key string, value proto.Message) {
-	if err := c.coordination.Put(key, value); err != nil {
-		panic(fmt.Sprintf("cluster: %v", err)) // All required fields are set.
-	}
-}
+// ParseFaults parses "none" or a comma-separated list of kinds, in which "all" stands for AllFaults.
+func ParseFaults(text string) (Faults, error) { return engine.ParseFaults(text) }

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
@@ -163,7 +164,10 @@ func (n neverRestarted) Receive(ctx actors.Context, msg actors.Message) {
 
 func TestPanicsRevealBugsOfSupervision(t *testing.T) {
 	hosttest.Long(t)
-	snapshots := cluster.Options{Masters: 1, Agents: 2, Snapshotter: true, Storm: time.Hour, Calm: 30 * time.Minute, Pause: 10 * time.Second, Faults: 1 << cluster.Panic}
+	snapshots := cluster.Options{
+		Masters: 1, Agents: 2, Storm: time.Hour, Calm: 30 * time.Minute, Pause: 10 * time.Second, Faults: 1 << cluster.Panic,
+		Scenarios: []scenarios.Spec{scenarios.Snapshotter},
+	}
 	for want, bug := range map[string]struct {
 		options cluster.Options
 		kind    actors.Kind

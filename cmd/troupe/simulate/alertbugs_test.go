@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/alerter"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/local"
@@ -89,9 +90,9 @@ func runAlerts(t *testing.T, seed uint64, bug alertBug) error {
 	t.Helper()
 	options := cluster.Options{
 		Seed: seed, Masters: 3, Agents: 3, Storm: time.Hour, Calm: 20 * time.Minute, Pause: time.Minute,
-		Alerts: func(now func() time.Time) cluster.ProblemLister {
+		Scenarios: []scenarios.Spec{scenarios.Alerts(func(now func() time.Time) scenarios.ProblemLister {
 			return mistakenLister{newProblemLister(now).(problemLister), bug}
-		},
+		})},
 	}
 	options.Faults = cluster.AllFaults.Possible(options)
 	c, err := cluster.New(options)

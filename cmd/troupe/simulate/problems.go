@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/alerts"
@@ -15,16 +15,16 @@ import (
 // problemLister lists the problems of a simulated cluster with the code of a real master.
 type problemLister struct{ troubles *explain.Troubles }
 
-func newProblemLister(now func() time.Time) cluster.ProblemLister {
+func newProblemLister(now func() time.Time) scenarios.ProblemLister {
 	return problemLister{&explain.Troubles{Explainer: &explain.Explainer{View: view.NewOfMasterWithClock(now), Messenger: noAllocator{}}}}
 }
 
-// Apply implements cluster.ProblemLister.
+// Apply implements scenarios.ProblemLister.
 func (l problemLister) Apply(changed *local.MasterViewChanged) {
 	l.troubles.View.Receive(nil, actors.PID{}, changed)
 }
 
-// Find implements cluster.ProblemLister.
+// Find implements scenarios.ProblemLister.
 func (l problemLister) Find(request *alerts.FindProblems) *alerts.ProblemsFound {
 	if !l.troubles.View.Self().GetRecovered() {
 		return nil

@@ -17,10 +17,9 @@ import (
 
 	"github.com/mattn/go-isatty"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation"
-	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/actors/trace"
 )
 
@@ -101,9 +100,7 @@ func (f *simulateFlags) record(ctx context.Context, options cluster.Options, tal
 
 // runCluster simulates one cluster with all checkers. If out is not nil, it receives a recording.
 func runCluster(ctx context.Context, options cluster.Options, out io.Writer, tally *tally) (err error) {
-	if !options.Volumes && options.Alerts == nil && !options.Snapshotter && !options.Rollouts && !options.Revisions { // These workloads add their own checkers.
-		options.Recorders = []actors.Recorder{checks.New()}
-	}
+	options.Recorders = scenarios.Recorders(options.Scenarios)
 	if out != nil {
 		// The name and the time are the same for every run of a seed.
 		seed := strconv.FormatUint(options.Seed, 10)
@@ -158,7 +155,10 @@ func (f *simulateFlags) command(o cluster.Options) string {
 			line += " --" + name + "=" + flag.Value.String()
 		}
 	}
-	for name := range strings.FieldsSeq("quorum marathon network chronos volumes snapshots alerts operations members rollouts revisions sets snapshotter twice encode") {
+	for _, s := range o.Scenarios {
+		line += " --" + s.Name
+	}
+	for _, name := range []string{"quorum", "network", "twice", "encode"} {
 		if f.set.Lookup(name).Value.String() == "true" {
 			line += " --" + name
 		}

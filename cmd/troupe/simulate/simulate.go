@@ -9,12 +9,14 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/actors/simulation/scenarios"
 	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -30,12 +32,9 @@ type simulateFlags struct {
 	seeds, workers              *uint
 	faults, trace               *string
 	twice, encode               *bool
-	quorum, marathon, chronos   *bool
-	network, volumes, snapshots *bool
-	alerts, operations, sets    *bool
-	snapshotter, members        *bool
-	rollouts                    *bool
-	revisions                   *bool
+	quorum, network             *bool
+	// selected contains the flag of each scenario, by name.
+	selected map[string]*bool
 }
 
 func NewCommand() *cobra.Command {
@@ -68,18 +67,14 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		encode:     set.Bool("encode", false, "encode messages between nodes, to detect changes after they were sent"),
 	}
 	endSection := set.Section("Workloads")
-	f.marathon = set.Bool("marathon", false, "include Marathon, and clients that change apps")
-	f.chronos = set.Bool("chronos", false, "include Chronos, and clients that change jobs")
 	f.network = set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers")
-	f.volumes = set.Bool("volumes", false, "check named volumes with a random operator and faults of disks; requires --frameworks=0")
-	f.snapshots = set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run")
-	f.alerts = set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0")
-	f.operations = set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0")
-	f.revisions = set.Bool("revisions", false, "check that the apps and jobs of a project get one version; requires --frameworks=0")
-	f.sets = set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers")
-	f.snapshotter = set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0")
-	f.members = set.Bool("members", false, "check an app with members under a random operator; requires --frameworks=0")
-	f.rollouts = set.Bool("rollouts", false, "check that failed updates leave an app its stable version; requires --frameworks=0")
+	f.selected = map[string]*bool{}
+	for _, s := range scenarios.All(newProblemLister) {
+		if s.Exclusive {
+			s.Usage += "; requires --frameworks=0"
+		}
+		f.selected[s.Name] = set.Bool(s.Name, false, s.Usage)
+	}
 	endSection()
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		options, err := f.options()
@@ -96,11 +91,8 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 	options := cluster.Options{
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
-		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
-		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter, Members: *f.members, Rollouts: *f.rollouts, Revisions: *f.revisions,
-	}
-	if *f.alerts {
-		options.Alerts = newProblemLister
+		Quorum: *f.quorum, Network: *f.network,
+		Scenarios: slices.DeleteFunc(scenarios.All(newProblemLister), func(s scenarios.Spec) bool { return !*f.selected[s.Name] }),
 	}
 	if hours := *f.hours; math.IsNaN(hours) || math.Abs(hours) > math.MaxInt64/float64(time.Hour) {
 		return options, fmt.Errorf("flag --hours=%g: value is too large", hours)
@@ -113,7 +105,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		options.Faults = options.Faults.Possible(options)
 	}
 	switch {
-	case options.Network && !options.Marathon:
+	case options.Network && !options.HasScenario(scenarios.Marathon.Name):
 		return options, errors.New("flag --network requires --marathon")
 	case *f.seeds == 0:
 		return options, errors.New("flag --seeds=0: must be greater than zero")

@@ -99,3 +99,27 @@ func TestInvalidSimulationFlags(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestCombinedScenarios(t *testing.T) {
+	hosttest.Long(t)
+	out, errors, err := simulate("--seed=1", "--seeds=2", "--agents=8", "--frameworks=0", "--rollouts", "--members", "--volumes",
+		"--hours=0.25", "--pause=1mins", "--calm=20mins", "--twice")
+	if err != nil || !strings.HasSuffix(out, "no failures\n") {
+		t.Errorf("got %v and %q after\n%s", err, out, errors)
+	}
+}
+
+func TestImpossibleScenarios(t *testing.T) {
+	for _, tc := range []struct{ flags, want string }{
+		{"--alerts --chronos", "--alerts and --chronos can't be used together: --alerts runs only alone"},
+		{"--members --sets", "--members and --sets can't be used together: --members runs only alone or with --rollouts and --volumes"},
+		{"--rollouts --members --frameworks=1", "--members requires --frameworks=0"},
+		{"--rollouts --members --frameworks=0 --agents=3", "--members requires --agents=4 or more"},
+		{"--snapshots", "--snapshots requires --volumes"},
+		{"--network", "--network requires --marathon"},
+	} {
+		if _, _, err := simulate(strings.Fields(tc.flags)...); err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s: %v, want %q", tc.flags, err, tc.want)
+		}
+	}
+}
