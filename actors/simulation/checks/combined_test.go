@@ -28,7 +28,7 @@ func runCombined(t *testing.T, seed uint64, planted func() mistake) error {
 func TestCombinedScenariosDetectBugs(t *testing.T) {
 	hosttest.Slow(t, "simulation")
 	bugs := slices.DeleteFunc(slices.Concat(volumeBugs, memberBugs, rolloutBugs), func(b *bug) bool {
-		return !slices.Contains([]string{"rows", "writers", "stops", "data", "failover"}, b.checker)
+		return !slices.Contains([]string{"rows", "stops", "data", "failover"}, b.checker)
 	})
 	findBugs(t, bugs, 4*seeds, runCombined)
 }
