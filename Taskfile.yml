@@ -15,8 +15,7 @@ vars:
   # The number of packages tested at the same time. Some mostly wait, so it exceeds the number of processors.
   PACKAGES: $(($(nproc) + 1))
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
-  TOOLS: -toolexec='env GOGC=400'
-  LONG_TEST: go test -vet=off -count=1 -timeout 90m
+  TOOLS: -toolexec='env GOGC=off GOMEMLIMIT=1GiB'
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
   # which `task lint` checks for actors, a simulated cluster has only one, and the tests of these commands run separate
@@ -53,17 +52,29 @@ tasks:
     cmds:
       - go run ./cmd/troupe local {{.CLI_ARGS}}
 
-  lint:
-    desc: Check formatting, generated code, imports, calls between nodes, the purity of actors and the types of the web UI; run vet and staticcheck
+  check:
+    desc: Run the tests and the lint of what the uncommitted changes affect, or the changes since a commit (task check BASE=main)
+    env: {TASK: '{{.TASK_EXE}}'}
     cmds:
-      - unformatted=$(gofmt -l .); echo "$unformatted"; test -z "$unformatted"
-      - go vet {{.TOOLS}} ./...
+      - ./.ci/check {{.BASE | default "HEAD"}}
+
+  lint:
+    desc: Check formatting, the density of new code, generated code, imports, calls between nodes, the purity of actors and the types of the web UI; run vet and staticcheck
+    cmds:
+      - unformatted=$(gofmt -l {{.ONLY | default "."}}); echo "$unformatted"; test -z "$unformatted"
+      - go run ./cmd/lint/density
+      - go vet {{.TOOLS}} {{.ONLY | default "./..."}}
       - go run ./messages/generate -check
-      - go run ./cmd/lint ./...
+      - go run ./cmd/lint {{.ONLY | default "./..."}}
       - test -x {{.TYPESCRIPT}} || { echo "task setup installs TypeScript's checker"; exit 1; }
       - '{{.TYPESCRIPT}} -p cluster/webui'
       # SA1019: deprecated parts of Mesos' API are still supported.
-      - GOGC=200 go run {{.STATICCHECK}} -checks=inherit,-SA1019 ./...
+      - GOGC=200 go run {{.STATICCHECK}} -checks=inherit,-SA1019 {{.ONLY | default "./..."}}
+
+  short:
+    desc: Run the short tests
+    cmds:
+      - go test -short {{.TOOLS}} -vet=off -p {{.PACKAGES}} {{.CLI_ARGS}} {{.ONLY | default "./..."}}
 
   test:
     desc: Run all tests except the slow ones
@@ -98,64 +109,19 @@ tasks:
     desc: Simulate clusters with all faults for SEEDS new seeds, each twice, and outside CI all seeds that have ever failed (SEEDS=1000 task simulate)
     cmds:
       - test -n "$CI" || TROUPE_SLOW=simulation go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/scenarios
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --masters=2 --agents=4 --frameworks=3 --hours=0.05 --pause=2secs --faults=panic {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=3 --hours=0.1 --pause=1secs --faults=all,panic {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --marathon --network --hours=0.1 --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --volumes --pause=1mins --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --alerts --hours=1 --pause=1mins --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --operations --hours=0.08 --pause=1mins --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --sets --hours=0.4 --pause=1mins --calm=25mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --snapshotter --hours=2 --pause=1mins --calm=30mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --members --hours=0.25 --pause=1mins --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --masters=2 --agents=3 --frameworks=0 --rollouts --hours=0.05 --pause=1mins --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=8 --frameworks=0 --rollouts --members --volumes --hours=0.25 --pause=1mins --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=2 --frameworks=0 --revisions --hours=0.04 --pause=1mins --calm=15mins {{.CLI_ARGS}}
+      - ./.ci/seeds simulate {{.SEEDS}} {{.CLI_ARGS}}
+
+  explore:
+    desc: Run all tests with random faults for new seeds, and add those that fail to release-check (root; task explore -- volumes batch)
+    cmds:
+      - ./.ci/seeds explore {{.CLI_ARGS}}
 
   release-check:
-    desc: Run the checks that take too long for CI, except those that have passed at this commit (root)
-    cmds:
-      # These need the machine for themselves: under load, snapshots exceed the limit of their pause.
-      - task: release-tests
-      - task: release-stress
-
-  release-tests:
-    desc: Run the part of release-check with the slow tests of all areas, and the race detector (root)
-    vars:
-      AREAS: {sh: "./.ci/slow | cut -d: -f1"}
-      # All other tests use restic 0.14. Only cmd/internal/restic tests both versions by itself.
-      NEW_RESTIC: env PATH=/usr/local/lib/troupe-restic/bin:"$PATH" TROUPE_SLOW=snapshots
+    desc: Run the checks that take too long for CI, except those that have passed with the same inputs (root; task release-check -- race)
+    env: {TASK: '{{.TASK_EXE}}'}
     cmds:
       - ./.ci/setup --release
-      - ./.ci/once race {{.TASK_EXE}} race
-      - for: {var: AREAS}
-        cmd: ./.ci/once slow-{{.ITEM}} ./.ci/slow {{.ITEM}}
-      # As in .ci/slow, at most two tests run at once, or their databases would starve restic.
-      - ./.ci/once new-restic {{.NEW_RESTIC}} {{.LONG_TEST}} -p 1 -parallel 2 ./cmd/e2e ./cmd/package -run 'Snapshot|Kit|Restore|Rollback|TestBackupsOfRunning'
-
-  release-stress:
-    desc: Run the part of release-check with random faults and floods of requests (root)
-    deps: [release-operator, release-requests, release-computations] # at the same time, because the first one mostly waits
-
-  release-operator:
-    internal: true
-    cmds:
-      - ./.ci/once operator {{.OPERATOR}}
-
-  release-requests:
-    internal: true
-    cmds:
-      - TROUPE_SLOW=access ./.ci/once requests {{.LONG_TEST}} ./cmd/e2e -run TestLargestRequests -repetitions 1000
-
-  release-computations:
-    internal: true
-    cmds:
-      - ./.ci/once seeds {{.TASK_EXE}} simulate SEEDS=250 # for each kind of cluster
-      - ./.ci/once snapshot-seeds go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
-      - ./.ci/once batch-seeds {{.LONG_TEST}} ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)
-      - ./.ci/once model-seeds {{.LONG_TEST}} ./cluster/imagestore ./cluster/invitation -run TestModel -seeds 1000 -first_seed $(date +%s)
+      - ./.ci/release {{.CLI_ARGS}}
 
   promise:
     desc: Record the commands, flags, routes, columns, exit statuses and examples of the working tree as released

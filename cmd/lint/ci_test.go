@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // runScript runs Bash in an empty directory. $ROOT is the repository.
@@ -15,6 +17,7 @@ func runScript(t *testing.T, script string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	os.ReadDir(filepath.Join(root, ".ci")) // After a change of a script, go test then doesn't use a cached result.
 	command := exec.Command("bash", "-euc", script)
 	command.Dir, command.Env = t.TempDir(), append(os.Environ(), "ROOT="+root, "GIT_CONFIG_GLOBAL=/dev/null")
 	output, err := command.CombinedOutput()
@@ -37,26 +40,81 @@ func TestSlowTestsAreListed(t *testing.T) {
 	}
 }
 
+// newRepository starts a script in a repository with the packages a and b.
+const newRepository = `
+	commit() { git add .; git -c user.name=test -c user.email=test@example.com commit --quiet --message=change; }
+	git init --quiet --initial-branch=main
+	mkdir a b docs; echo 'module example.com/m' > go.mod; echo 'package a' > a/a.go; echo 'package b' > b/b.go; commit
+`
+
 func TestReleaseCheckContinues(t *testing.T) {
-	got := runScript(t, `
-		commit() { git add .; git -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty --message=change; }
-		part() { "$ROOT/.ci/once" "$1" sh -c "printf '$2 ' >&2; exit $3" > /dev/null || printf 'failed '; }
-		git init --quiet --initial-branch=main; commit
-		part a first 0; part b second 1
-		part a repeated 0; part b continued 0
-		touch file; part a changed 0; part c uncommitted 0
-		rm file; part c clean 0
-		commit; part a committed 0`)
-	if want := "first second failed continued changed uncommitted clean committed "; got != want {
+	hosttest.Long(t)
+	got := runScript(t, newRepository+`
+		# part PACKAGE LABEL [COMMAND]
+		part() { LABEL=$2 RUN=${3:-true} "$ROOT/.ci/once" "$1" sh -c 'printf "$LABEL " >&2; eval "$RUN"' "./$1" ${FLAG:-} > /dev/null ||
+			printf 'failed '; }
+		part a first; part b second false
+		part a repeated; part b continued
+		touch docs/page.md; echo >> b/b.go; commit; part a unaffected; part b affected
+		FLAG=-v part a flag
+		echo >> a/a.go; part a uncommitted; commit; part a committed 'echo >> a/a.go'; git checkout --quiet .; part a undisturbed
+		part a repeated`)
+	if want := "first second failed continued affected flag uncommitted committed undisturbed "; got != want {
 		t.Errorf("the parts have printed %q, want %q", got, want)
 	}
 }
 
 // Without CI, hosttest.Need would skip the tests that lack a program, and their part would count as passed.
 func TestReleaseCheckRunsAsCI(t *testing.T) {
-	got := runScript(t, `git init --quiet --initial-branch=main; touch file; env -u CI "$ROOT/.ci/once" part sh -c 'echo "CI=$CI"'`)
+	hosttest.Long(t)
+	got := runScript(t, newRepository+`env -u CI "$ROOT/.ci/once" part sh -c 'echo "CI=$CI"'`)
 	if !strings.HasPrefix(got, "CI=true\n") {
 		t.Errorf("the part has printed %q", got)
+	}
+}
+
+// copiedScripts starts a script with a copy of .ci. Its once only runs the command, and go notes its arguments in the file calls.
+// A command fails if it matches $FAILING, and then reports its first seed.
+const copiedScripts = `
+	git init --quiet --initial-branch=main; cp -r "$ROOT/.ci" .; : > .ci/failed-seeds.txt; mkdir bin; PATH=$PWD/bin:$PATH
+	for area in kernel snapshots webui hosts databases other; do
+		printf 'func Test%s(t) {\n\thosttest.%s(t, "%s")\n' $area Slow $area
+	done > a_test.go
+	printf '#!/bin/sh\nshift; exec "$@"' > .ci/once
+	cat > bin/go <<-'END'
+		#!/bin/bash
+		echo "$*" >> calls
+		[[ $* =~ ${FAILING:-nothing} ]] || exit 0
+		[[ $* =~ seed.([0-9]+) ]] && echo "seed ${BASH_REMATCH[1]} fails"
+		exit 1
+	END
+	printf '#!/bin/sh\nexec "$@"' > bin/nice # It would starve on a busy machine.
+	chmod +x bin/*; export TASK=go
+`
+
+func TestReleaseCheckRunsEachPartDespiteFailures(t *testing.T) {
+	hosttest.Long(t)
+	got := runScript(t, copiedScripts+`
+		.ci/release | tail -n 1; sort calls > passing
+		for failing in Testkernel Testother --quorum; do
+			rm calls; FAILING=$failing .ci/release > output || grep -c FAILED output
+			sort calls | cmp - passing
+		done
+		uniq -d passing; grep -cE 'Test(kernel|snapshots|webui|hosts|databases|other)|^race|Largest|Kit' passing
+		test $(grep -cE 'seed.1( |$)' passing) = $(.ci/seeds kinds | wc -l)`)
+	if want := "release-check: passed after 0 minutes\n2\n2\n2\n9\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestFailedSeedJoinsReleaseCheck(t *testing.T) {
+	got := runScript(t, copiedScripts+`
+		FAILING='--quorum|TestPromises' .ci/seeds explore quorum sets batch > /dev/null || cut -d' ' -f1 .ci/failed-seeds.txt
+		read -r _ seed < .ci/failed-seeds.txt
+		FAILING="seed=$seed --seeds=1$" .ci/seeds gate quorum > /dev/null || echo replayed
+		echo 'misspelled 7' >> .ci/failed-seeds.txt; .ci/seeds gate sets 2> /dev/null || echo refused`)
+	if want := "quorum\nbatch\nreplayed\nrefused\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
