@@ -12,8 +12,8 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/grantapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -66,7 +66,7 @@ func (p planner) storedGrants(ctx context.Context) (leader cli.Endpoint, stored 
 		return leader, nil, nil
 	}
 	if leader, err = p.leader(ctx); err == nil {
-		stored, err = grants.List(ctx, leader)
+		stored, err = grantapi.List(ctx, leader)
 	}
 	return leader, stored, err
 }
@@ -90,7 +90,7 @@ func (p planner) planAccess(ctx context.Context, all []definition) (changes []ch
 	if p.withoutCluster || len(changes) == 0 {
 		return changes, nil
 	}
-	switch warning, err := grants.Change(ctx, leader, needed, true); {
+	switch warning, err := grantapi.Change(ctx, leader, needed, true); {
 	case err == nil:
 		changes[0].Note = warning
 	case cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused: // A reviewer can see the plan without the permission.
@@ -116,7 +116,7 @@ func (p planner) applyAccess(ctx context.Context, out io.Writer, changes []chang
 		_, own := compareAccess(stored, c.definition)
 		needed = append(needed, own...)
 	}
-	_, err = grants.Change(ctx, leader, needed, false)
+	_, err = grantapi.Change(ctx, leader, needed, false)
 	for _, c := range changes {
 		if err := p.report(out, c, err); err != nil {
 			return err

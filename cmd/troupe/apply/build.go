@@ -17,9 +17,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -90,7 +90,7 @@ func (r *reader) buildValue(from document.Source, node *yaml.Node) (value any, e
 }
 
 // parseBuild reads a folder, or an object with settings.
-func parseBuild(from document.Source, value any) (b images.Build, err error) {
+func parseBuild(from document.Source, value any) (b imageapi.Build, err error) {
 	fields, isObject := value.(object)
 	if !isObject {
 		fields = object{"context": value}
@@ -147,15 +147,15 @@ type builder struct {
 
 func (b *builder) define(set *flags.Set) {
 	set.BoolVar(&b.always, "build", "also build the images that have both a name and the field build")
-	images.DefinePlatform(set, &b.platform)
-	b.noCache = images.DefineNoCache(set)
+	imageapi.DefinePlatform(set, &b.platform)
+	b.noCache = imageapi.DefineNoCache(set)
 }
 
 // pendingBuild is the build for one slot.
 type pendingBuild struct {
 	imageSlot
 	owner    definition
-	settings images.Build
+	settings imageapi.Build
 }
 
 func (p pendingBuild) wrap(err error) error {
@@ -164,7 +164,7 @@ func (p pendingBuild) wrap(err error) error {
 
 // localNames returns the names by which other builds can use the result.
 func (p pendingBuild) localNames() []string {
-	return append([]string{images.FullName(p.repository)}, p.owner.buildNames...)
+	return append([]string{imageapi.FullName(p.repository)}, p.owner.buildNames...)
 }
 
 // needs reports whether another build must run first. For a remote Dockerfile, the app's dependencies decide.
@@ -190,7 +190,7 @@ func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
 			if err := cmp.Or(err, settings.Check(slot.repository)); err != nil {
 				wrong = errors.Join(wrong, pending.wrap(err))
 			}
-			slot.fields[slot.key], builds = images.FullName(slot.repository), append(builds, pending)
+			slot.fields[slot.key], builds = imageapi.FullName(slot.repository), append(builds, pending)
 		}
 	}
 	return builds, wrong
@@ -211,7 +211,7 @@ func (b *builder) resolve(ctx context.Context, p *planner, log io.Writer, all []
 		return err
 	}
 	var finished []finishedBuild
-	byName := map[string]*images.Result{}
+	byName := map[string]*imageapi.Result{}
 	for every := builds; len(builds) > 0; {
 		isReady := func(one pendingBuild) bool { return !slices.ContainsFunc(builds, one.needs) }
 		first := builds[max(0, slices.IndexFunc(builds, isReady))] // The unused stages of Dockerfiles can form a cycle.
@@ -263,12 +263,12 @@ func (b *builder) resolve(ctx context.Context, p *planner, log io.Writer, all []
 
 // finishedBuild is an image that has not been pushed yet.
 type finishedBuild struct {
-	*images.Result
+	*imageapi.Result
 	slots []pendingBuild
 }
 
 // checkBases returns an error if the build may have used the base image of another command. All users of an engine share its names.
-func (p pendingBuild) checkBases(ctx context.Context, byName map[string]*images.Result) error {
+func (p pendingBuild) checkBases(ctx context.Context, byName map[string]*imageapi.Result) error {
 	for name, base := range byName {
 		if p.settings.IsRemote() || p.settings.Uses([]string{name}) {
 			if err := base.CheckName(ctx, name); err != nil {
@@ -295,7 +295,7 @@ func (b *builder) assumeUnchanged(ctx context.Context, p planner, builds []pendi
 		if err != nil {
 			return err
 		}
-		name := images.FullName(one.repository)
+		name := imageapi.FullName(one.repository)
 		for _, slot := range (definition{kind: one.owner.kind, fields: stored[one.owner.id]}).imageSlots() {
 			if current, _ := slot.fields[slot.key].(string); strings.HasPrefix(current, name+"@") {
 				one.fields[one.key] = current

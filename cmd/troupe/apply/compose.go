@@ -13,12 +13,12 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -85,7 +85,8 @@ func (c *composeProject) adoptDockerRules(services []definition, planned []apps.
 		if c == nil || service.Same || !service.Restart && document.Instances(service.After) != 0 {
 			continue
 		}
-		if slices.ContainsFunc(cli.Differences(service.Before, service.After), func(d cli.Difference) bool { return !isScaling(d.Path) }) {
+		if slices.ContainsFunc(diff.Differences(service.Before, service.After),
+			func(d diff.Difference) bool { return !isScaling(d.Path) }) {
 			changed = c.AdoptDockerRules(services[i].id) || changed
 		}
 	}
@@ -105,7 +106,7 @@ func defineCompose(set *flags.Set) composeFlags {
 	f := composeFlags{volumeSize: new(int)}
 	f.group = set.Text("group", "", "group for the apps of a Compose file (default: the name of its project)")
 	set.TextFunc("volume-size", "", "size of each new named volume, in MB or with a unit (default: no limit)", func(text string) error {
-		size, err := volumeflag.ParseMegabytes(text)
+		size, err := cli.ParseMegabytes(text)
 		*f.volumeSize = int(size)
 		return err
 	})

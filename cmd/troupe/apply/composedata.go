@@ -14,9 +14,9 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 )
 
 // This file plans and makes the changes that a Compose project needs in addition to its apps: it creates volumes, and fills them from

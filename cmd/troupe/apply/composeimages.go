@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 )
 
 // This file finds out where the images of a Compose project come from, and pushes those with its files.
@@ -23,12 +23,12 @@ func (p planner) addImageSources(ctx context.Context, project *compose.Project, 
 		return nil
 	}
 	if project.ReadsFiles() {
-		supported, err := images.SupportsContent(ctx, *leader)
+		supported, err := imageapi.SupportsContent(ctx, *leader)
 		if existing.LacksContent = !supported; cli.StatusOf(cli.ForScripts(err)) == cli.StatusUnreachable {
 			return fmt.Errorf("query the image store: %w", err) // A folder would permanently get a volume.
 		}
 	}
-	existing.Logins, _ = secret.Logins(ctx, *leader) // After an error, services keep their logins.
+	existing.Logins, _ = secretapi.Logins(ctx, *leader) // After an error, services keep their logins.
 	if buildable := project.BuildableImages(*existing); len(buildable) > 0 {
 		agents := preflight.AgentsAt(ctx, *leader)
 		existing.Unpublished = slices.DeleteFunc(buildable, func(image string) bool { return !agents.IsUnpublished(ctx, image, project.Group) })
@@ -43,14 +43,14 @@ func (c *common) pushContents(ctx context.Context, log io.Writer) error {
 		content := c.project.Contents[name]
 		if c.builder.dryRun {
 			if !content.Deployed {
-				c.builder.planned = append(c.builder.planned, change{Kind: builtImage, ID: images.FullName(content.Repository), Action: build,
+				c.builder.planned = append(c.builder.planned, change{Kind: builtImage, ID: imageapi.FullName(content.Repository), Action: build,
 					Note: "has the files of " + content.Source, definition: definition{fromCompose: true}})
 			}
 			continue
 		}
 		leader, err := c.leader(ctx)
 		if err == nil {
-			err = images.PushContent(ctx, leader, log, content.Repository, content.Image)
+			err = imageapi.PushContent(ctx, leader, log, content.Repository, content.Image)
 		}
 		if err != nil {
 			return fmt.Errorf("push the files of %s: %w", cli.Printable(content.Source), err)

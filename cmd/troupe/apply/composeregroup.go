@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -27,11 +27,11 @@ func (p planner) planSecrets(ctx context.Context) (changes []change, err error) 
 		return nil, err
 	}
 	for _, name := range sortedKeys(p.project.SecretValues) {
-		info, err := secret.Compare(ctx, leader, name, p.project.SecretValues[name])
+		info, err := secretapi.Compare(ctx, leader, name, p.project.SecretValues[name])
 		if err != nil {
 			return nil, fmt.Errorf("secret %s: %w", name, err)
 		}
-		if isUntried(info) || secret.IsRejected(ctx, p.marathon, info) {
+		if isUntried(info) || secretapi.IsRejected(ctx, p.marathon, info) {
 			p.project.rejected = append(p.project.rejected, name)
 		}
 		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged, revisions: info.Revisions}
@@ -86,7 +86,7 @@ func (p planner) describeSecrets(ctx context.Context, data []change) error {
 					isOutdated[user.Id] = user.Outdated > 0
 				}
 			}
-			byName[info.Name] = compose.Secret{ChangedAt: secret.ChangeTime(info), IsOutdated: isOutdated}
+			byName[info.Name] = compose.Secret{ChangedAt: secretapi.ChangeTime(info), IsOutdated: isOutdated}
 		}
 	}
 	for _, c := range data {
@@ -117,11 +117,11 @@ func (p planner) storeSecret(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	info, err := secret.Set(ctx, leader, name, p.project.SecretValues[name], slices.Contains(p.project.rejected, name))
+	info, err := secretapi.Set(ctx, leader, name, p.project.SecretValues[name], slices.Contains(p.project.rejected, name))
 	if err != nil {
 		return err
 	}
-	p.project.SecretStored(name, secret.ChangeTime(info))
+	p.project.SecretStored(name, secretapi.ChangeTime(info))
 	return nil
 }
 
@@ -196,7 +196,7 @@ func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []ch
 		if err != nil {
 			return err
 		}
-		info, err := secret.Compare(ctx, leader, c.ID, p.project.SecretValues[c.ID])
+		info, err := secretapi.Compare(ctx, leader, c.ID, p.project.SecretValues[c.ID])
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.title(), err)
 		}

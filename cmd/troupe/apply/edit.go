@@ -15,9 +15,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -172,7 +172,7 @@ func (p planner) edited(command *cobra.Command, before definition, path string, 
 
 // runEditor opens a file in the user's editor, and waits until it is closed.
 func runEditor(ctx context.Context, path string) error {
-	editor, command := desktop.Editor(ctx, path)
+	editor, command := terminal.Editor(ctx, path)
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := command.Run(); err != nil {
 		return fmt.Errorf("editor %s: %w", editor, err)

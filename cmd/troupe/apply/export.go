@@ -17,7 +17,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/durable"
@@ -254,8 +255,8 @@ func isZero(value any) bool {
 // secretsIn returns the names of variables whose values look like secrets.
 func secretsIn(fields map[string]any) []string {
 	var names []string
-	for _, difference := range cli.Differences(map[string]any{}, withoutReferences("", fields).(map[string]any)) {
-		if strings.Contains(fmt.Sprint(difference.After)+difference.Diff, cli.Hidden) {
+	for _, difference := range diff.Differences(map[string]any{}, withoutReferences("", fields).(map[string]any)) {
+		if strings.Contains(fmt.Sprint(difference.After)+difference.Diff, diff.Hidden) {
 			names = append(names, difference.Path)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 )
 
 // readFolder writes files to a new working directory, and reads the definitions in it.
@@ -81,7 +81,7 @@ func TestDiffOfFileHidesPasswords(t *testing.T) {
 		return map[string]any{"container": map[string]any{"volumes": []any{map[string]any{"containerPath": "/etc/web", "content": content}}}}
 	}
 	var printed strings.Builder
-	printNotes(&printed, []change{{Kind: app, ID: "/web", Action: modify, Fields: cli.Differences(with("former"), with("current"))}})
+	printNotes(&printed, []change{{Kind: app, ID: "/web", Action: modify, Fields: diff.Differences(with("former"), with("current"))}})
 	got := printed.String()
 	if strings.Contains(got, "former") || strings.Contains(got, "current") || !strings.Contains(got, "+db_password: ***\n") || !strings.Contains(got, " port 80\n") {
 		t.Errorf("the plan is\n%s", got)

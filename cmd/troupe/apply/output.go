@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
@@ -81,7 +82,7 @@ func writeJSON(out io.Writer, changes []change) error {
 	encoder.SetEscapeHTML(false)
 	list := append([]change{}, changes...)
 	for i := range list {
-		list[i].Fields = append([]cli.Difference{}, list[i].Fields...) // programs expect a list
+		list[i].Fields = append([]diff.Difference{}, list[i].Fields...) // programs expect a list
 	}
 	return encoder.Encode(list)
 }

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
-	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -32,10 +32,10 @@ const (
 
 // change is the effect of the files on an app, a pod or a job.
 type change struct {
-	Kind   string           `json:"kind"`
-	ID     string           `json:"id"`
-	Action string           `json:"action"`
-	Fields []cli.Difference `json:"changes"`
+	Kind   string            `json:"kind"`
+	ID     string            `json:"id"`
+	Action string            `json:"action"`
+	Fields []diff.Difference `json:"changes"`
 	// Restarts is the number of instances that are replaced.
 	Restarts int `json:"restarts"`
 	// Note explains the change; it can be empty.
@@ -179,18 +179,18 @@ func (p planner) planRoles(ctx context.Context, all []definition) ([]change, err
 	return changes, errors.Join(wrong...)
 }
 
-func (p planner) settings(ctx context.Context) (*operator.Settings, error) {
+func (p planner) settings(ctx context.Context) (*roleapi.Settings, error) {
 	if p.withoutCluster {
-		return &operator.Settings{}, nil
+		return &roleapi.Settings{}, nil
 	}
 	leader, err := p.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return operator.ReadSettings(ctx, leader)
+	return roleapi.ReadSettings(ctx, leader)
 }
 
-func settingOf(settings *operator.Settings, one definition) (operator.Setting, error) {
+func settingOf(settings *roleapi.Settings, one definition) (roleapi.Setting, error) {
 	text := func(name string) string { return fmt.Sprint(one.fields[name]) }
 	switch one.kind {
 	case quota:
@@ -204,7 +204,7 @@ func settingOf(settings *operator.Settings, one definition) (operator.Setting, e
 
 // compared returns the change from one definition to another; before is nil if it is created.
 func compared(one definition, before, after map[string]any) (c change, differs bool) {
-	c = change{Kind: one.kind, ID: one.id, Action: modify, Fields: cli.Differences(before, after), definition: one}
+	c = change{Kind: one.kind, ID: one.id, Action: modify, Fields: diff.Differences(before, after), definition: one}
 	if before == nil {
 		c.Action = create
 	}
@@ -326,7 +326,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 				if len(c.Fields) == 0 && len(service.NewImages) == 0 {
 					c.prependNote("completes an interrupted update")
 				}
-			} else if !slices.ContainsFunc(c.Fields, func(d cli.Difference) bool { return !isScaling(d.Path) }) {
+			} else if !slices.ContainsFunc(c.Fields, func(d diff.Difference) bool { return !isScaling(d.Path) }) {
 				c.Action = scale
 			}
 		}

@@ -7,10 +7,10 @@ import (
 	"io"
 	"slices"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 )
 
 // The changes of a Compose project form a revision. The command prepares its secrets and jobs, and then starts it with the request that
@@ -103,7 +103,8 @@ func (p planner) prepare(ctx context.Context, r *revision) error {
 	for _, name := range r.Secrets {
 		leader, err := p.leader(ctx)
 		if err == nil {
-			err = secret.Prepare(ctx, leader, name, p.project.SecretValues[name], slices.Contains(p.project.rejected, name), r.Group, r.Key)
+			isRejected := slices.Contains(p.project.rejected, name)
+			err = secretapi.Prepare(ctx, leader, name, p.project.SecretValues[name], isRejected, r.Group, r.Key)
 		}
 		if err != nil {
 			return fmt.Errorf("secret %s: %w", name, err)
@@ -145,12 +146,12 @@ func (p planner) awaitSecret(ctx context.Context, name, key string) (hasValue bo
 		if err != nil {
 			return false, err
 		}
-		info, err := secret.Compare(ctx, leader, name, p.project.SecretValues[name])
+		info, err := secretapi.Compare(ctx, leader, name, p.project.SecretValues[name])
 		hasValue = info.GetUnchanged() || info.GetRevisions().GetEqualsCurrent()
 		if !slices.Contains(info.GetRevisions().GetPrepared(), key) {
 			return true, err
 		}
-		if err := secret.CheckAuthorized(ctx, leader, name); err != nil {
+		if err := secretapi.CheckAuthorized(ctx, leader, name); err != nil {
 			return false, fmt.Errorf("only the apps of this revision get the new value: %w", err)
 		}
 		return false, nil

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 )
 
 // The jobs of an app use its data, so they must not get its new code if its migration fails.
@@ -22,7 +22,7 @@ func (d definition) imageKeys() (keys []string) {
 }
 
 // realContext returns the same text for all paths of a build's folder.
-func realContext(settings images.Build) string {
+func realContext(settings imageapi.Build) string {
 	absolute, _ := filepath.Abs(settings.Context)
 	if folder, err := filepath.EvalSymlinks(absolute); err == nil && !settings.IsRemote() {
 		return folder

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -62,7 +62,7 @@ func (p planner) listSecrets(ctx context.Context) (*local.SecretList, error) {
 	if leader == nil || err != nil {
 		return nil, nil // The user has named only Marathon or Chronos.
 	}
-	list, err := secret.List(ctx, *leader)
+	list, err := secretapi.List(ctx, *leader)
 	if status := cli.StatusOf(cli.ForScripts(err)); status == cli.StatusNotFound || status == cli.StatusRefused {
 		return nil, nil // The masters store no secrets, or the user has only credentials for Marathon or Chronos.
 	} else if err != nil {

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 

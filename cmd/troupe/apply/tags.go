@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 )
 
 // A build is pushed by its digest. Its tag moves only after its app, pod or job has been deployed, so that jobs that name the tag run the
@@ -14,10 +14,10 @@ import (
 
 // pendingTag is the tag of a build that has been pushed by its digest.
 type pendingTag struct {
-	images.Pushed
+	imageapi.Pushed
 	kind, owner string
 	// former is the image that had the tag before moveNeeded; nil if there was none, or the tag hasn't moved.
-	former *images.Pushed
+	former *imageapi.Pushed
 }
 
 type pendingTags []pendingTag

@@ -12,7 +12,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -46,7 +45,7 @@ var ContextFlags = []string{"master", "credential", "ssl_enabled", "ssl_ca_file"
 // ReadContexts reads the user's file. If it doesn't exist, there are no contexts.
 func ReadContexts() (*Contexts, error) {
 	c := &Contexts{}
-	folder, err := userfile.ConfigDir()
+	folder, err := ConfigDir()
 	if err != nil {
 		return c, nil // Without a home directory, there is no file.
 	}
@@ -176,7 +175,7 @@ func (c *Contexts) write() error {
 	if err != nil {
 		return err
 	}
-	return userfile.Replace(c.path, content)
+	return ReplaceFile(c.path, content)
 }
 
 func (c *Contexts) root() *yaml.Node {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -67,24 +66,6 @@ func describeBuild(info *debug.BuildInfo) state.Build {
 		stamped(at)
 	}
 	return b
-}
-
-// NewVersionCommand is `troupe version`.
-func NewVersionCommand() *cobra.Command {
-	command := target.Reader(&cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		Args:  NoArguments,
-	})
-	short := command.Flags().Bool("short", false, "print only Troupe's version number")
-	command.RunE = func(command *cobra.Command, _ []string) error {
-		if !*short {
-			return PrintVersion(command)
-		}
-		_, err := fmt.Fprintln(command.OutOrStdout(), version.Number)
-		return err
-	}
-	return command
 }
 
 // PrintVersion prints the version of this program. Scripts read the first line, so the number has its own.

@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"regexp"
 	"runtime/debug"
-	"strings"
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/api/state"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // The build information is available for all methods of installation.
@@ -35,23 +32,6 @@ func TestDescribeBuild(t *testing.T) {
 		got := describeBuild(&debug.BuildInfo{Main: debug.Module{Version: test.module}, Settings: test.settings})
 		if got != want {
 			t.Errorf("%s: got %+v, want %+v", test.name, got, want)
-		}
-	}
-}
-
-// The first line keeps the format that scripts read.
-func TestVersionCommand(t *testing.T) {
-	number := regexp.QuoteMeta(version.Number)
-	for flag, want := range map[string]string{
-		"--short=false": `^troupe, compatible with Mesos 1\.12\.0 \(commit \w+, go[^)]+\)\nversion ` + number + `\n$`,
-		"--short":       `^` + number + `\n$`,
-	} {
-		var out strings.Builder
-		command := NewVersionCommand()
-		command.SetOut(&out)
-		command.SetArgs([]string{flag})
-		if err := command.Execute(); err != nil || !regexp.MustCompile(want).MatchString(out.String()) {
-			t.Errorf("%s: got %q and %v, want %s", flag, &out, err, want)
 		}
 	}
 }

@@ -15,9 +15,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/grantapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clients"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/text"
@@ -106,7 +106,7 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	secret := ""
 	if f.Levels.IsSet() { // The token comes first: if it is refused, the client keeps what it has.
 		levels, _ := f.Levels.Grants(*f.Name) // check has validated them.
-		token, err := grants.CreateToken(ctx, leader, *f.Name, levels, 0)
+		token, err := grantapi.CreateToken(ctx, leader, *f.Name, levels, 0)
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +114,7 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	}
 	outcome, err := master.InviteClient(ctx, *f.Name, f.kind(), secret)
 	if err != nil && credential != nil {
-		err = errors.Join(err, grants.RevokeToken(ctx, leader, *f.Name))
+		err = errors.Join(err, grantapi.RevokeToken(ctx, leader, *f.Name))
 	}
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	}
 	if leader, err := hostClusterLeader(ctx); err == nil { // A revocation has changed the secrets.
 		var created strings.Builder
-		grants.WarnOfCreatedTokens(ctx, leader, &created, tokenCreators(earlier, kept)...)
+		grantapi.WarnOfCreatedTokens(ctx, leader, &created, tokenCreators(earlier, kept)...)
 		for line := range strings.Lines(created.String()) {
 			fmt.Fprint(warnings, "# "+line)
 		}

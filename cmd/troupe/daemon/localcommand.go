@@ -22,7 +22,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/execution"
 	"github.com/troupe-project/troupe/isolation/isolators"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -67,13 +67,13 @@ func (f *localFlags) runCommand(ctx context.Context, args []string) (err error) 
 	args = output.connect(args, openableInput(workDir))
 	task := framework.Command(taskName, args[0], "cpus:0.1;mem:32")
 	task.Command.Shell, task.Command.Arguments = new(false), args
-	patience := &tasks.Waiting{
+	patience := &execution.Waiting{
 		Role: "*", Needs: resources.New(task.GetResources()...), Quiet: longestStart, Launched: make(chan struct{}),
 		Leader: func(context.Context) (cli.Endpoint, error) {
 			return cli.Access{Scheme: "http", Client: &http.Client{}}.Endpoint(cluster.Master.Address())
 		},
 	}
-	run := &tasks.Execution{Quiet: true, Waiting: patience, Tasks: []*mesos.TaskInfo{task}}
+	run := &execution.Execution{Quiet: true, Waiting: patience, Tasks: []*mesos.TaskInfo{task}}
 	self, err := user.Current()
 	if err != nil {
 		return fmt.Errorf("look up the current user: %w", err)
@@ -94,7 +94,7 @@ func (f *localFlags) runCommand(ctx context.Context, args []string) (err error) 
 	if err != nil {
 		return err
 	}
-	if status, ended := tasks.ExitStatusOf(run.Decisive); ended {
+	if status, ended := execution.ExitStatusOf(run.Decisive); ended {
 		if status == 0 {
 			return nil
 		}

@@ -24,7 +24,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -78,7 +77,6 @@ When invoked as marathon, the program also reads /etc/marathon/conf, where the f
 		}
 		return f.run(command.Context(), f.start)
 	}
-	command.AddCommand(apps.NewImportCommand())
 	return command
 }
 

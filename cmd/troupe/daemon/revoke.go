@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/grantapi"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -82,7 +82,7 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 			fmt.Fprintln(command.ErrOrStderr(), "warning: "+cli.Printable(warning))
 		}
 		if leader, err := hostClusterLeader(ctx); err == nil { // The revocation has succeeded in any case.
-			grants.WarnOfCreatedTokens(ctx, leader, command.ErrOrStderr(), tokenCreators(outcome.Hosts, kept)...)
+			grantapi.WarnOfCreatedTokens(ctx, leader, command.ErrOrStderr(), tokenCreators(outcome.Hosts, kept)...)
 		}
 		return nil
 	}
@@ -121,7 +121,7 @@ func revokeTokens(ctx context.Context, hosts []*local.JoinedHost) (revoked bool,
 		if err != nil {
 			return revoked, kept, err
 		}
-		tokens, err := grants.ListTokens(ctx, leader)
+		tokens, err := grantapi.ListTokens(ctx, leader)
 		if err != nil {
 			return revoked, kept, err
 		}
@@ -130,7 +130,7 @@ func revokeTokens(ctx context.Context, hosts []*local.JoinedHost) (revoked bool,
 		case tokens[at].Created > host.Joined:
 			kept = append(kept, host.Name)
 		default:
-			if err := grants.RevokeToken(ctx, leader, host.Name); err != nil {
+			if err := grantapi.RevokeToken(ctx, leader, host.Name); err != nil {
 				return revoked, kept, err
 			}
 			revoked = true

@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/daemon"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -28,28 +27,28 @@ var (
 const placeholder = "***"
 
 // reportAgentCommands prints the command that replaces each Mesos agent.
-func reportAgentCommands(out io.Writer, agents []agent) {
+func (daemons Daemons) reportAgentCommands(out io.Writer, agents []agent) {
 	agents = slices.DeleteFunc(slices.Clone(agents), func(a agent) bool { return a.flags == nil || isTroupe(a.flags) })
 	if len(agents) == 0 {
 		return
 	}
 	slices.SortStableFunc(agents, func(a, b agent) int { return cmp.Compare(a.Hostname, b.Hostname) })
 	fmt.Fprintf(out, "\nCommands of the new agents; replace any %s with the value in the old agent's configuration:\n", placeholder)
-	known := agentFlags()
+	known := daemons.agentFlags()
 	for _, a := range agents {
-		fmt.Fprintf(out, "  %s:\n    %s\n", cli.Printable(a.Hostname), cli.Printable(agentCommand(known, a.flags)))
+		fmt.Fprintf(out, "  %s:\n    %s\n", cli.Printable(a.Hostname), cli.Printable(daemons.agentCommand(known, a.flags)))
 	}
 }
 
 // agentFlags returns the flags of troupe agent, with their defaults.
-func agentFlags() *pflag.FlagSet {
-	commands := daemon.Commands([]string{"agent"})
+func (daemons Daemons) agentFlags() *pflag.FlagSet {
+	commands := daemons.Commands([]string{"agent"})
 	return commands[slices.IndexFunc(commands, func(c *cobra.Command) bool { return c.Name() == "agent" })].Flags()
 }
 
 // agentCommand returns a command with all settings of a Mesos agent that have an effect and differ from the defaults.
-func agentCommand(known *pflag.FlagSet, values map[string]string) string {
-	words, omitted := []string{"troupe", "agent"}, slices.Concat(privateDirectories, daemon.Unsupported("agent", values))
+func (daemons Daemons) agentCommand(known *pflag.FlagSet, values map[string]string) string {
+	words, omitted := []string{"troupe", "agent"}, slices.Concat(privateDirectories, daemons.Unsupported("agent", values))
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		flag, value := known.Lookup(name), values[name]
 		if flag == nil || flag.Hidden || value == flag.DefValue || slices.Contains(omitted, name) {

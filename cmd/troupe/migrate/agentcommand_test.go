@@ -3,7 +3,11 @@ package migrate
 import (
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/cmd/troupe/daemon"
 )
+
+var daemons = Daemons{Commands: daemon.Commands, Unsupported: daemon.Unsupported}
 
 func TestAgentCommand(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
@@ -25,7 +29,7 @@ func TestAgentCommand(t *testing.T) {
 		{"resource_estimator", "org_example_Estimator", ""},
 		{"unknown", "value", ""},
 	} {
-		if got := agentCommand(agentFlags(), map[string]string{c.name: c.value}); got != "troupe agent"+c.want {
+		if got := daemons.agentCommand(daemons.agentFlags(), map[string]string{c.name: c.value}); got != "troupe agent"+c.want {
 			t.Errorf("--%s=%s: got %s, want troupe agent%s", c.name, c.value, got, c.want)
 		}
 	}
@@ -34,7 +38,7 @@ func TestAgentCommand(t *testing.T) {
 // Agents that are migrated or don't respond have no command.
 func TestAgentsWithCommand(t *testing.T) {
 	var out strings.Builder
-	reportAgentCommands(&out, []agent{
+	daemons.reportAgentCommands(&out, []agent{
 		{Hostname: "d", flags: map[string]string{"port": "5052"}}, {Hostname: "c", flags: map[string]string{"graphite_reporting_interval": "1mins"}},
 		{Hostname: "b"}, {Hostname: "a", flags: map[string]string{"isolation": "cgroups/mem"}},
 	})

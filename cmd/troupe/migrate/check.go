@@ -16,12 +16,11 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/daemon"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
-func newCheckCommand() *cobra.Command {
+func newCheckCommand(daemons Daemons) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "check URL",
 		Short: "Check which parts of a Mesos cluster are compatible, and list the migration steps",
@@ -44,8 +43,8 @@ The exit status is 1 if something can't be migrated.`,
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		findings, steps := judge(f)
-		return report(command.OutOrStdout(), f, findings, steps)
+		findings, steps := daemons.judge(f)
+		return daemons.report(command.OutOrStdout(), f, findings, steps)
 	}
 	return command
 }
@@ -71,7 +70,7 @@ func defineSource(command *cobra.Command) func(command *cobra.Command, address s
 	}
 }
 
-func report(out io.Writer, f *found, findings []finding, steps []step) error {
+func (daemons Daemons) report(out io.Writer, f *found, findings []finding, steps []step) error {
 	tasks := 0
 	for _, one := range f.Frameworks {
 		tasks += len(one.Tasks)
@@ -101,18 +100,26 @@ func report(out io.Writer, f *found, findings []finding, steps []step) error {
 	for i, one := range steps {
 		fmt.Fprintf(out, "  %d. %s.\n     Rollback: %s.\n", i+1, cli.Printable(one.do), one.back)
 	}
-	reportAgentCommands(out, f.Agents)
+	daemons.reportAgentCommands(out, f.Agents)
 	return nil
 }
 
+// Daemons describes the flags of Troupe's master and agent.
+type Daemons struct {
+	// Commands returns the commands of the daemons, with the flags of those that a command line names.
+	Commands func(line []string) []*cobra.Command
+	// Unsupported returns the flags of a Mesos master or agent whose values prevent Troupe's daemon from starting.
+	Unsupported func(daemon string, values map[string]string) []string
+}
+
 // NewCommand returns the command `troupe migrate`.
-func NewCommand() *cobra.Command {
+func NewCommand(daemons Daemons) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "migrate",
 		Short: "Migrate a Mesos cluster to Troupe",
 		Long:  "Check and migrate a running Mesos cluster. See docs/mesos/migration.md for the procedure.",
 	}
-	command.AddCommand(newCheckCommand(), newRegistryCommand(), newBackCommand())
+	command.AddCommand(newCheckCommand(daemons), newRegistryCommand(), newBackCommand())
 	return command
 }
 
@@ -136,8 +143,8 @@ type finding struct {
 type step struct{ do, back string }
 
 // judge evaluates the compatibility of a cluster, using only the data read before.
-func judge(f *found) (findings []finding, steps []step) {
-	findings = slices.Concat(f.judgeMasters(), f.judgeAgents(), f.judgeFrameworks())
+func (daemons Daemons) judge(f *found) (findings []finding, steps []step) {
+	findings = slices.Concat(f.judgeMasters(daemons), f.judgeAgents(daemons), f.judgeFrameworks())
 	slices.SortStableFunc(findings, func(a, b finding) int { return cmp.Compare(a.verdict, b.verdict) })
 	return findings, f.steps()
 }
@@ -148,7 +155,7 @@ func isTroupe(flags map[string]string) bool { return flags["graphite_reporting_i
 
 const moved = "already migrated to Troupe"
 
-func (f *found) judgeMasters() (findings []finding) {
+func (f *found) judgeMasters(daemons Daemons) (findings []finding) {
 	add := func(v verdict, why string, args ...any) {
 		findings = append(findings, finding{v, "masters", fmt.Sprintf(why, args...)})
 	}
@@ -159,7 +166,7 @@ func (f *found) judgeMasters() (findings []finding) {
 	if older(f.Version, 1, 0) {
 		add(impossible, "Mesos %s is too old; upgrade the cluster to 1.0 or later first", f.Version)
 	}
-	if missing := daemon.Unsupported("master", f.Flags); len(missing) > 0 {
+	if missing := daemons.Unsupported("master", f.Flags); len(missing) > 0 {
 		add(change, "remove unsupported flags: %s", flagList(missing))
 	}
 	if !f.inZooKeeper() {
@@ -202,7 +209,7 @@ func (f *found) hasQuorum() bool { return isTroupe(f.Flags) && f.Flags["masters"
 
 const onlyOneMaster = "has the address of a single master and is lost when another one leads: replace it, or start the masters with --zk and not --masters"
 
-func (f *found) judgeAgents() (findings []finding) {
+func (f *found) judgeAgents(daemons Daemons) (findings []finding) {
 	hosts := map[finding][]string{} // agents with the same finding
 	blockers := f.takeoverBlockers()
 	for _, a := range f.Agents {
@@ -228,7 +235,7 @@ func (f *found) judgeAgents() (findings []finding) {
 		if a.trouble != nil {
 			add(change, "flags are unknown, so its command is missing: give troupe agent all its flags, and run `troupe config check agent` on the host")
 		}
-		if missing := daemon.Unsupported("agent", a.flags); len(missing) > 0 {
+		if missing := daemons.Unsupported("agent", a.flags); len(missing) > 0 {
 			add(change, "when replacing it with troupe agent, remove unsupported flags: %s", flagList(missing))
 		}
 		if master := a.flags["master"]; f.inZooKeeper() && master != "" && !strings.HasPrefix(master, zookeeper.Scheme) && !strings.HasPrefix(master, "file:") {

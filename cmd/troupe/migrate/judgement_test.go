@@ -99,7 +99,7 @@ func TestJudgement(t *testing.T) {
 			if test.found.registry == nil {
 				test.found.registry = &local.Registry{}
 			}
-			got, steps := judge(&test.found)
+			got, steps := daemons.judge(&test.found)
 			if !slices.EqualFunc(got, test.want, func(got, want finding) bool {
 				return got.verdict == want.verdict && got.what == want.what && strings.Contains(got.why, want.why)
 			}) {
@@ -118,11 +118,11 @@ func TestJudgement(t *testing.T) {
 func TestRemainingSteps(t *testing.T) {
 	ofTroupe := map[string]string{"graphite_reporting_interval": "1mins"}
 	f := &found{Version: "1.12.0", Flags: ofTroupe, registry: &local.Registry{}, Agents: []agent{{Hostname: "a", flags: ofTroupe}, {Hostname: "b", Version: "1.9.0"}}}
-	if _, steps := judge(f); len(steps) != 1 || steps[0] != replaceAgents {
+	if _, steps := daemons.judge(f); len(steps) != 1 || steps[0] != replaceAgents {
 		t.Errorf("with a Mesos agent: %+v", steps)
 	}
 	f.Agents = f.Agents[:1]
-	if _, steps := judge(f); len(steps) != 0 {
+	if _, steps := daemons.judge(f); len(steps) != 0 {
 		t.Errorf("after the migration: %+v", steps)
 	}
 }
@@ -146,7 +146,7 @@ func TestWorkloadsThatBlockTakeover(t *testing.T) {
 	}
 	f.Agents[2].flags = map[string]string{"graphite_reporting_interval": "1mins"} // of Troupe
 	var got []string
-	for _, one := range f.judgeAgents() {
+	for _, one := range f.judgeAgents(daemons) {
 		if _, what, found := strings.Cut(one.why, "can't take over "); found && one.verdict == change {
 			got = append(got, one.what+": "+what)
 		}

@@ -48,7 +48,7 @@ func recordedMesos(t *testing.T) string {
 
 func run(t *testing.T, args ...string) (out string, err error) {
 	t.Helper()
-	command := NewCommand()
+	command := NewCommand(daemons)
 	var written bytes.Buffer
 	command.SetOut(&written)
 	command.SetErr(&written)

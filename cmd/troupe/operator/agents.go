@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -51,7 +50,7 @@ func newAgentsCommand() *cobra.Command {
 			{Name: "ISOLATION", Wide: true, Text: func(a listedAgent) string { return a.isolation }},
 		},
 		Names: func(a listedAgent) []string {
-			return append(namesOfAgent(a.agent), otherNames[a.GetAgentInfo().GetHostname()]...)
+			return append(hostnames.OfAgent(a.agent), otherNames[a.GetAgentInfo().GetHostname()]...)
 		},
 		Message: func(a listedAgent) proto.Message { return a.agent },
 		Fetch: func(ctx context.Context, leader cli.Endpoint, args []string) ([]listedAgent, error) {
@@ -147,7 +146,7 @@ func listedAgents(ctx context.Context, leader cli.Endpoint) ([]listedAgent, erro
 		return nil, err
 	}
 	// The lost agents are read first, so that one that registers between the requests is in both lists instead of none.
-	all, err := allAgents(ctx, leader)
+	all, err := cli.AllAgents(ctx, leader)
 	if err != nil {
 		return nil, err
 	}
@@ -168,26 +167,8 @@ func listedAgents(ctx context.Context, leader cli.Endpoint) ([]listedAgent, erro
 		info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &a.ID}, Hostname: &a.Hostname}
 		listed = append(listed, listedAgent{agent: &agent{AgentInfo: info}, lostSince: a.Since})
 	}
-	slices.SortFunc(listed, func(a, b listedAgent) int { return byHost(a.agent, b.agent) })
+	slices.SortFunc(listed, func(a, b listedAgent) int { return cli.CompareAgents(a.agent, b.agent) })
 	return listed, nil
-}
-
-// allAgents also includes agents that a new leader is still waiting for.
-func allAgents(ctx context.Context, leader cli.Endpoint) ([]*agent, error) {
-	answer, err := leader.MasterCall(ctx, masterv1.Call_GET_AGENTS)
-	if err != nil {
-		return nil, err
-	}
-	all := answer.GetGetAgents().GetAgents()
-	for _, info := range answer.GetGetAgents().GetRecoveredAgents() {
-		all = append(all, &agent{AgentInfo: info, TotalResources: info.GetResources()})
-	}
-	slices.SortFunc(all, byHost)
-	return all, nil
-}
-
-func byHost(a, b *agent) int {
-	return cmp.Or(cli.Natural(a.GetAgentInfo().GetHostname(), b.GetAgentInfo().GetHostname()), cli.Natural(agentID(a), agentID(b)))
 }
 
 func agentID(a *agent) string { return a.GetAgentInfo().GetId().GetValue() }

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/service"
@@ -80,7 +80,7 @@ func readDataKey(path string, backup registry.Backup) (*secretstore.Key, error) 
 	if path == "" {
 		return nil, nil
 	}
-	key, err := secret.ReadKey(path)
+	key, err := secretapi.ReadKey(path)
 	if err != nil {
 		return nil, err
 	}
@@ -100,9 +100,9 @@ func unlockSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, back
 		return nil
 	}
 	for {
-		list, err := secret.List(ctx, leader)
+		list, err := secretapi.List(ctx, leader)
 		if err == nil && key != nil {
-			err = secret.ImportKey(ctx, leader, key)
+			err = secretapi.ImportKey(ctx, leader, key)
 		}
 		switch {
 		case err == nil && key != nil:

@@ -12,7 +12,6 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/durable"
 )
 
@@ -46,10 +45,10 @@ func storeToken(contexts *cli.Contexts, name, text string, input io.Reader, valu
 		}
 	}
 	for setting, content := range map[string][]byte{"credential": token.Credential, "ssl_ca_file": token.Authority} {
-		if values[setting], err = userfile.OfContext(tokenFiles[setting], name); err != nil {
+		if values[setting], err = cli.OfContext(tokenFiles[setting], name); err != nil {
 			return err
 		}
-		if err := userfile.Replace(values[setting], content); err != nil {
+		if err := cli.ReplaceFile(values[setting], content); err != nil {
 			return err
 		}
 	}
@@ -84,15 +83,15 @@ func renameContext(contexts *cli.Contexts, name, newName string) error {
 	}
 	values = maps.Clone(values)
 	for kind, setting := range contextFiles {
-		if path, err := userfile.OfContext(kind, name); err != nil || path != values[setting] {
+		if path, err := cli.OfContext(kind, name); err != nil || path != values[setting] {
 			continue
 		}
 		content, err := os.ReadFile(values[setting])
 		if err != nil {
 			return err
 		}
-		values[setting], _ = userfile.OfContext(kind, newName) // It has succeeded above.
-		if err := userfile.Replace(values[setting], content); err != nil {
+		values[setting], _ = cli.OfContext(kind, newName) // It has succeeded above.
+		if err := cli.ReplaceFile(values[setting], content); err != nil {
 			return err
 		}
 	}
@@ -111,7 +110,7 @@ func removeContext(contexts *cli.Contexts, name string) error {
 		return err
 	}
 	for kind, setting := range contextFiles {
-		path, err := userfile.OfContext(kind, name)
+		path, err := cli.OfContext(kind, name)
 		if err != nil {
 			return err
 		}

@@ -15,10 +15,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -142,7 +142,7 @@ func chooseListed(ctx context.Context, leader cli.Endpoint, words []string) ([]l
 		if a.state() == unreachable && registered[a.GetAgentInfo().GetHostname()] {
 			return []string{agentID(a.agent)} // The hostname means the host's current agent.
 		}
-		return namesOfAgent(a.agent)
+		return hostnames.OfAgent(a.agent)
 	}, hostnames.Listed(ctx, leader, words...))
 }
 
@@ -193,7 +193,7 @@ func awaitDrained(ctx context.Context, stderr io.Writer, leader cli.Endpoint, ch
 	left, notes := chosen, &drainNotes{out: stderr, printed: map[string]string{}}
 	defer cli.ShowActivity(func() string { return "waiting for the tasks of " + hosts(chosen) + " to stop" })()
 	for {
-		all, err := allAgents(ctx, leader)
+		all, err := cli.AllAgents(ctx, leader)
 		if err != nil {
 			return err
 		}
@@ -260,11 +260,11 @@ func agentCommand(name, short, becomes string, choose func(context.Context, cli.
 }
 
 func chooseAgents(ctx context.Context, leader cli.Endpoint, words []string) ([]*agent, error) {
-	all, err := allAgents(ctx, leader)
+	all, err := cli.AllAgents(ctx, leader)
 	if err != nil {
 		return nil, err
 	}
-	return cli.Choose("agent", all, namesOfAgent, hostnames.Listed(ctx, leader, words...))
+	return cli.Choose("agent", all, hostnames.OfAgent, hostnames.Listed(ctx, leader, words...))
 }
 
 // returnTimeout is how long a command waits for an agent whose host is booting.
@@ -294,18 +294,15 @@ func awaitAgents(ctx context.Context, leader cli.Endpoint, words []string) (chos
 
 // agentNamed returns the only agent with an ID or hostname.
 func agentNamed(ctx context.Context, leader cli.Endpoint, name string) (*agent, error) {
-	all, err := allAgents(ctx, leader)
+	all, err := cli.AllAgents(ctx, leader)
 	if err != nil {
 		return nil, err
 	}
-	return cli.ChooseOne("agent", all, namesOfAgent, hostnames.Listed(ctx, leader, name)[0])
+	return cli.ChooseOne("agent", all, hostnames.OfAgent, hostnames.Listed(ctx, leader, name)[0])
 }
 
-// namesOfAgent returns the names of an agent, beginning with its ID.
-func namesOfAgent(a *agent) []string { return []string{agentID(a), a.GetAgentInfo().GetHostname()} }
-
 // agentNames are for shell completion.
-var agentNames = cli.NamesOf(allAgents, func(a *agent) []string { return []string{a.GetAgentInfo().GetHostname()} })
+var agentNames = cli.NamesOf(cli.AllAgents, func(a *agent) []string { return []string{a.GetAgentInfo().GetHostname()} })
 
 func hosts(agents []*agent) string {
 	var names []string

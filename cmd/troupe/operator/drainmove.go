@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
@@ -30,7 +30,7 @@ func moveInstances(ctx context.Context, leader cli.Endpoint, marathon apps.Marat
 		}
 	}
 	checkDeactivated := func() error {
-		all, err := allAgents(ctx, leader)
+		all, err := cli.AllAgents(ctx, leader)
 		for _, a := range all {
 			if slices.Contains(ids, agentID(a)) && a.Active != nil && !a.GetDeactivated() { // Recovering agents have no information yet.
 				return fmt.Errorf("%s was reactivated before it was drained", hosts([]*agent{a}))

@@ -22,8 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 )
 
 func newLoginCommand() *cobra.Command {
@@ -61,7 +60,7 @@ Without a display, as over SSH, the command prints a code that you can enter in 
 			return fmt.Errorf("identity provider of %s: %w", leader.Name(), err)
 		}
 		logIn := func() (provider.Proof, error) { return logInHere(ctx, out, session.OIDC, *port) }
-		if *device || !command.Flags().Changed("device") && !desktop.HasDisplay() {
+		if *device || !command.Flags().Changed("device") && !terminal.HasDisplay() {
 			logIn = func() (provider.Proof, error) { return logInElsewhere(ctx, out, session.OIDC) }
 		}
 		proof, err := logIn()
@@ -104,8 +103,8 @@ func logInHere(ctx context.Context, out io.Writer, at *provider.Provider, port u
 	state, nonce, verifier := oauth2.GenerateVerifier(), oauth2.GenerateVerifier(), oauth2.GenerateVerifier()
 	address := config.AuthCodeURL(state, oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier))
 	fmt.Fprintf(out, "Log in with a browser on this machine:\n%s\n", address)
-	if desktop.HasDisplay() {
-		if opener := desktop.Browser(address); opener.Start() == nil { // otherwise the user opens the address
+	if terminal.HasDisplay() {
+		if opener := terminal.Browser(address); opener.Start() == nil { // otherwise the user opens the address
 			go opener.Wait()
 		}
 	}
@@ -195,7 +194,7 @@ func storeLogin(set *flags.Set, name string, leader cli.Endpoint, principal, tok
 	if err != nil {
 		return "", err
 	}
-	if err := userfile.Replace(file, []byte(principal+" "+token+"\n")); err != nil {
+	if err := cli.ReplaceFile(file, []byte(principal+" "+token+"\n")); err != nil {
 		return "", err
 	}
 	values["credential"] = file
@@ -209,4 +208,4 @@ func storeLogin(set *flags.Set, name string, leader cli.Endpoint, principal, tok
 }
 
 // loginFile returns the path of the file with the login of a context.
-func loginFile(context string) (string, error) { return userfile.OfContext("login", context) }
+func loginFile(context string) (string, error) { return cli.OfContext("login", context) }

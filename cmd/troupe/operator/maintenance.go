@@ -207,7 +207,7 @@ func scheduled(ctx context.Context, leader cli.Endpoint, words []string) ([]*mes
 	if err != nil {
 		return nil, err
 	}
-	agents, err := allAgents(ctx, leader)
+	agents, err := cli.AllAgents(ctx, leader)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -45,7 +46,7 @@ func reservationCommand(name, short string, call func(*mesos.AgentID, []*mesos.R
 	role := set.Text("role", "", "role of the reservation")
 	principal := set.Text("reserved_by", "", "principal of the reservation (default: yours)")
 	cli.AtLeader(command, set, agentNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		reserved, err := reservedFor(*role, *principal, args[1])
+		reserved, err := roleapi.ReservedFor(*role, *principal, args[1])
 		if err != nil {
 			return cli.UsageError{Err: err}
 		}
@@ -54,14 +55,14 @@ func reservationCommand(name, short string, call func(*mesos.AgentID, []*mesos.R
 		if err != nil {
 			return err
 		}
-		before := reservedOn(a)
+		before := roleapi.ReservedOn(a)
 		// A reservation without a principal is released as it is.
 		if isAnonymous := name == "unreserve" && before.Contains(reserved); !set.Changed("reserved_by") && !isAnonymous {
 			own, err := ownPrincipal(ctx, leader)
 			if err != nil {
 				return err
 			}
-			if reserved, err = reservedFor(*role, own, args[1]); err != nil {
+			if reserved, err = roleapi.ReservedFor(*role, own, args[1]); err != nil {
 				return err
 			}
 		}
@@ -92,29 +93,6 @@ func ownPrincipal(ctx context.Context, leader cli.Endpoint) (string, error) {
 	return own.Principal, nil
 }
 
-// reservedFor parses the resources and adds the reservation.
-func reservedFor(role, principal, text string) (resources.Resources, error) {
-	if role == "" {
-		return resources.Resources{}, errors.New("flag --role is required")
-	}
-	if err := resources.ValidateRole(role); err != nil {
-		return resources.Resources{}, fmt.Errorf("flag --role: %w", err)
-	}
-	plain, err := resources.Parse(text, resources.AnyRole)
-	if err != nil {
-		return resources.Resources{}, fmt.Errorf("resources %q: %w", text, err)
-	}
-	info := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &role}
-	if principal != "" {
-		info.Principal = &principal
-	}
-	return plain.PushReservation(info)
-}
-
-func reservedOn(a *agent) resources.Resources {
-	return resources.New(a.GetTotalResources()...).Filter(resources.Reserved)
-}
-
 // awaitReservation waits until the agent has applied the change, and returns its reserved resources.
 func awaitReservation(ctx context.Context, leader cli.Endpoint, a *agent, before resources.Resources) (resources.Resources, error) {
 	defer cli.ShowActivity(func() string { return "waiting for agent " + cli.Printable(a.GetAgentInfo().GetHostname()) })()
@@ -123,7 +101,7 @@ func awaitReservation(ctx context.Context, leader cli.Endpoint, a *agent, before
 		if err != nil {
 			return before, err
 		}
-		if reserved := reservedOn(now); !reserved.Equal(before) {
+		if reserved := roleapi.ReservedOn(now); !reserved.Equal(before) {
 			return reserved, nil
 		}
 		if !sleep.For(ctx, changeInterval) {

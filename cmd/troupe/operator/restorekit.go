@@ -14,10 +14,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterhost"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/units"
@@ -67,7 +67,7 @@ func (k kitRestore) checkUsage(command *cobra.Command, args []string) error {
 
 func (k kitRestore) run(command *cobra.Command, r restore) error {
 	options := recovery.Options{Drill: *k.drill, WaitFor: cli.SplitList(*k.waitFor), Force: *r.force, DryRun: *r.dryRun}
-	kit, err := snapshot.ReadKit(*k.kit)
+	kit, err := snapshotapi.ReadKit(*k.kit)
 	if err == nil && k.set.Changed("at") {
 		options.At, err = units.ParseTime(*k.at, time.Now())
 	}
@@ -89,7 +89,7 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 }
 
 // restore reads the repository on this computer.
-func (k kitRestore) restore(ctx context.Context, out io.Writer, r restore, kit *snapshot.Kit, options recovery.Options) error {
+func (k kitRestore) restore(ctx context.Context, out io.Writer, r restore, kit *snapshotapi.Kit, options recovery.Options) error {
 	target, err := k.awaitTarget(ctx)
 	if err != nil {
 		return err

@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterhost"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 )
 
 // onHost runs a restore on the host of a master, which has restic and reaches the repository. The kit is only in that command's memory.
-func (k kitRestore) onHost(command *cobra.Command, route masterhost.Route, kit *snapshot.Kit, at time.Time, dryRun bool) error {
+func (k kitRestore) onHost(command *cobra.Command, route masterhost.Route, kit *snapshotapi.Kit, at time.Time, dryRun bool) error {
 	ctx := command.Context()
 	host, err := route.Connect(ctx)
 	if err != nil {

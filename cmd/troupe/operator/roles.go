@@ -14,11 +14,11 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
-	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // role is a role with its quota.
@@ -45,8 +45,8 @@ func newRolesCommand() *cobra.Command {
 			{Name: "MEM", Right: true, Text: amount("mem", cli.Megabytes)},
 			{Name: "DISK", Right: true, Text: amount("disk", cli.Megabytes)},
 			{Name: "GPUS", Right: true, Wide: true, Text: amount("gpus", cli.Number)},
-			{Name: "GUARANTEE", Text: func(r role) string { return scalars(r.quota.GetGuarantees()) }},
-			{Name: "LIMIT", Text: func(r role) string { return scalars(r.quota.GetLimits()) }},
+			{Name: "GUARANTEE", Text: func(r role) string { return roleapi.Scalars(r.quota.GetGuarantees()) }},
+			{Name: "LIMIT", Text: func(r role) string { return roleapi.Scalars(r.quota.GetLimits()) }},
 		},
 		Names:   func(r role) []string { return []string{r.GetName()} },
 		Message: func(r role) proto.Message { return r.Role },
@@ -55,7 +55,7 @@ func newRolesCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			quotas, err := quotasByRole(ctx, leader)
+			quotas, err := roleapi.QuotasByRole(ctx, leader)
 			var found []role
 			for _, r := range answer.GetGetRoles().GetRoles() {
 				found = append(found, role{r, quotas[r.GetName()]})
@@ -65,24 +65,6 @@ func newRolesCommand() *cobra.Command {
 		},
 	}.Define(command, set)
 	return command
-}
-
-func quotasByRole(ctx context.Context, leader cli.Endpoint) (map[string]*quotav1.QuotaConfig, error) {
-	answer, err := leader.MasterCall(ctx, masterv1.Call_GET_QUOTA)
-	quotas := map[string]*quotav1.QuotaConfig{}
-	for _, config := range answer.GetGetQuota().GetStatus().GetConfigs() {
-		quotas[config.GetRole()] = config
-	}
-	return quotas, err
-}
-
-// scalars formats quantities like --resources: cpus:2;mem:1024.
-func scalars(amounts map[string]*mesos.Value_Scalar) string {
-	var parts []string
-	for _, name := range slices.Sorted(maps.Keys(amounts)) {
-		parts = append(parts, name+":"+cli.Number(amounts[name].GetValue()))
-	}
-	return strings.Join(parts, ";")
 }
 
 func newWeightsCommand() *cobra.Command {
@@ -138,15 +120,9 @@ func newWeightsSetCommand() *cobra.Command {
 			}
 			weights = append(weights, &mesos.WeightInfo{Role: new(arg[:i]), Weight: &weight})
 		}
-		return updateWeights(command.Context(), leader, weights...)
+		return roleapi.UpdateWeights(command.Context(), leader, weights...)
 	})
 	return command
-}
-
-func updateWeights(ctx context.Context, leader cli.Endpoint, weights ...*mesos.WeightInfo) error {
-	return leader.Call(ctx, &masterv1.Call{
-		Type: masterv1.Call_UPDATE_WEIGHTS.Enum(), UpdateWeights: &masterv1.Call_UpdateWeights{WeightInfos: weights},
-	}, nil)
 }
 
 func newQuotaCommand() *cobra.Command {
@@ -157,12 +133,12 @@ func newQuotaCommand() *cobra.Command {
 	cli.List[*quotav1.QuotaConfig]{
 		Columns: []cli.Column[*quotav1.QuotaConfig]{
 			{Name: "ROLE", Text: (*quotav1.QuotaConfig).GetRole},
-			{Name: "GUARANTEE", Text: func(q *quotav1.QuotaConfig) string { return scalars(q.GetGuarantees()) }},
-			{Name: "LIMIT", Text: func(q *quotav1.QuotaConfig) string { return scalars(q.GetLimits()) }},
+			{Name: "GUARANTEE", Text: func(q *quotav1.QuotaConfig) string { return roleapi.Scalars(q.GetGuarantees()) }},
+			{Name: "LIMIT", Text: func(q *quotav1.QuotaConfig) string { return roleapi.Scalars(q.GetLimits()) }},
 		},
 		Message: func(q *quotav1.QuotaConfig) proto.Message { return q },
 		Fetch: func(ctx context.Context, leader cli.Endpoint, _ []string) ([]*quotav1.QuotaConfig, error) {
-			quotas, err := quotasByRole(ctx, leader)
+			quotas, err := roleapi.QuotasByRole(ctx, leader)
 			byRole := func(a, b *quotav1.QuotaConfig) int { return cli.Natural(a.GetRole(), b.GetRole()) }
 			return slices.SortedFunc(maps.Values(quotas), byRole), err
 		},
@@ -187,26 +163,26 @@ func newQuotaSetCommand() *cobra.Command {
 		if !set.Changed("guarantee") && !set.Changed("limit") {
 			return cli.UsageError{Err: fmt.Errorf("flag --guarantee or --limit is required")}
 		}
-		quotas, err := quotasByRole(command.Context(), leader)
+		quotas, err := roleapi.QuotasByRole(command.Context(), leader)
 		if err != nil {
 			return err
 		}
 		quota := &quotav1.QuotaConfig{Role: &args[0], Guarantees: quotas[args[0]].GetGuarantees(), Limits: quotas[args[0]].GetLimits()}
 		if set.Changed("guarantee") {
-			if quota.Guarantees, err = parseScalars("guarantee", *guarantee); err != nil {
+			if quota.Guarantees, err = roleapi.ParseScalars("guarantee", *guarantee); err != nil {
 				return err
 			}
 		}
 		if set.Changed("limit") {
-			if quota.Limits, err = parseScalars("limit", *limit); err != nil {
+			if quota.Limits, err = roleapi.ParseScalars("limit", *limit); err != nil {
 				return err
 			}
 		}
-		if err := updateQuota(command.Context(), leader, *force, quota); err != nil {
+		if err := roleapi.UpdateQuota(command.Context(), leader, *force, quota); err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "quota of role %s: guarantee %s, limit %s\n", cli.Printable(args[0]),
-			cmp.Or(scalars(quota.Guarantees), "none"), cmp.Or(scalars(quota.Limits), "none"))
+			cmp.Or(roleapi.Scalars(quota.Guarantees), "none"), cmp.Or(roleapi.Scalars(quota.Limits), "none"))
 		return err
 	})
 	return command
@@ -223,34 +199,9 @@ func newQuotaRemoveCommand() *cobra.Command {
 		for _, role := range args {
 			none = append(none, &quotav1.QuotaConfig{Role: &role})
 		}
-		return updateQuota(command.Context(), leader, false, none...)
+		return roleapi.UpdateQuota(command.Context(), leader, false, none...)
 	})
 	return command
-}
-
-func updateQuota(ctx context.Context, leader cli.Endpoint, force bool, quotas ...*quotav1.QuotaConfig) error {
-	return leader.Call(ctx, &masterv1.Call{
-		Type: masterv1.Call_UPDATE_QUOTA.Enum(), UpdateQuota: &masterv1.Call_UpdateQuota{Force: &force, QuotaConfigs: quotas},
-	}, nil)
-}
-
-// parseScalars parses quantities in the format of --resources.
-func parseScalars(flag, text string) (map[string]*mesos.Value_Scalar, error) {
-	if text == "" {
-		return nil, nil
-	}
-	quantities, err := resources.ParseQuantities(text)
-	if err != nil {
-		return nil, cli.UsageError{Err: fmt.Errorf("flag --%s: %w", flag, err)}
-	}
-	amounts := map[string]*mesos.Value_Scalar{}
-	for _, quantity := range quantities {
-		amounts[quantity.Name] = &mesos.Value_Scalar{Value: new(quantity.Amount.Float())}
-	}
-	if err := resources.CheckSpelling(slices.Sorted(maps.Keys(amounts))...); err != nil {
-		return nil, cli.UsageError{Err: fmt.Errorf("flag --%s: %w", flag, err)}
-	}
-	return amounts, nil
 }
 
 // roleNames are for shell completion.

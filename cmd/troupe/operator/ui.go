@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/tunnel"
 )
 
@@ -72,8 +72,8 @@ func serveUI(command *cobra.Command, handler http.Handler, page string) error {
 	address := "http://" + listener.Addr().String() + page
 	fmt.Fprintln(command.OutOrStdout(), address)
 	fmt.Fprintln(command.ErrOrStderr(), "serving the web UI through SSH; press Ctrl-C to stop")
-	if desktop.HasDisplay() {
-		go desktop.Browser(address).Run() // Without a browser, the user opens the printed address.
+	if terminal.HasDisplay() {
+		go terminal.Browser(address).Run() // Without a browser, the user opens the printed address.
 	}
 	if err := server.Serve(listener); command.Context().Err() == nil {
 		return err

@@ -17,11 +17,11 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -142,7 +142,7 @@ func lastErrorLines(ctx context.Context, leader cli.Endpoint) func(*explain.Reas
 		if reason.Cause != "failed" || reason.Task == "" {
 			return nil
 		}
-		return tasks.LastWords(ctx, leader, reason.Framework, reason.Task, 3)
+		return taskoutput.LastWords(ctx, leader, reason.Framework, reason.Task, 3)
 	}
 }
 

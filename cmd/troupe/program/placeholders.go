@@ -5,12 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/clients"
+	"github.com/troupe-project/troupe/cmd/troupe/operator"
 )
 
 // daemonPlaceholders returns the commands that replace those of package daemon on macOS and Windows.
 func daemonPlaceholders() []*cobra.Command {
-	return append(clients.Commands(),
+	return append(operator.ClientCommands(),
 		needsLinux("master"),
 		needsLinux("agent", "slave"),
 		needsLinux("local"),

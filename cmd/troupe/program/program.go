@@ -110,7 +110,7 @@ func newRootCommand(line []string) *cobra.Command {
 		}
 		return cli.UsageError{Err: listUnknownFlags(command, os.Args[1:], simplifyError(err))}
 	})
-	root.AddCommand(cli.NewVersionCommand())
+	root.AddCommand(newVersionCommand())
 	root.SetHelpCommand(newHelpCommand())
 	daemons := func() []*cobra.Command { return daemonCommands(line) }
 	families := []func() []*cobra.Command{tasks.Commands, clusterCommands, appCommands, daemons, authorCommands}
@@ -130,16 +130,19 @@ func newRootCommand(line []string) *cobra.Command {
 
 func clusterCommands() []*cobra.Command {
 	snapshots := snapshot.NewCommand(snapshot.DataKeys{Read: secret.DataKey, MarkExported: secret.MarkExported})
-	return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{hosts.NewCommand(), alert.NewCommand(), snapshots, newMigrateCommand()})
+	host := hosts.NewCommand(func() []*cobra.Command { return append(operator.Commands(), volumes.NewCommand()) })
+	return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{host, alert.NewCommand(), snapshots, newMigrateCommand()})
 }
 
 func appCommands() []*cobra.Command {
-	single := []*cobra.Command{volumes.NewCommand(), batchjobs.NewCommand(slurm.Commands()...)}
+	single := []*cobra.Command{volumes.NewCommand(), batchjobs.NewCommand(slurm.Commands(tasks.Commands)...)}
 	return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), images.Commands(), secret.Commands(), single)
 }
 
 func authorCommands() []*cobra.Command {
-	return []*cobra.Command{observe.NewActorsCommand(), trace.NewCommand(), simulate.NewCommand(), newBenchmarkCommand()}
+	recordings := trace.NewCommand()
+	recordings.AddCommand(observe.NewRecordCommand())
+	return []*cobra.Command{observe.NewActorsCommand(), recordings, simulate.NewCommand(), newBenchmarkCommand()}
 }
 
 // requireSubcommand rejects other arguments for commands that have subcommands.

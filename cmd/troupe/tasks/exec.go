@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -112,12 +113,13 @@ func execInAll(command *cobra.Command, leader cli.Endpoint, framework, id string
 				return
 			}
 			session := newExecSession(leader, task.FrameworkID, task.ID, agent, container)
-			out := &labeledLines{out: exclusive{&printing, os.Stdout}, label: cli.Printable(task.ID) + " | "}
-			errorOutput := &labeledLines{out: exclusive{&printing, os.Stderr}, label: cli.Printable(task.ID) + " | "}
+			label := cli.Printable(task.ID) + " | "
+			out := &taskoutput.LabeledLines{Out: taskoutput.Exclusive{Mutex: &printing, Out: os.Stdout}, Label: label}
+			errorOutput := &taskoutput.LabeledLines{Out: taskoutput.Exclusive{Mutex: &printing, Out: os.Stderr}, Label: label}
 			session.stdout, session.stderr = out, errorOutput
 			status, err := session.run(ctx, program, false)
-			out.end()
-			errorOutput.end()
+			out.End()
+			errorOutput.End()
 			if program, ok := errors.AsType[unexecuted](err); ok {
 				status = program.status
 			}
@@ -261,7 +263,7 @@ func watchUntilExit(
 	status, began, err := watch(ctx, agent, container)
 	for failures := 1; err != nil && began && ctx.Err() == nil; failures++ {
 		gone.now()
-		if !sleep.For(ctx, remoteInterval) {
+		if !sleep.For(ctx, taskoutput.RemoteInterval) {
 			return 0, ctx.Err()
 		}
 		found, lookErr := leader.FindTasks(ctx, task.FrameworkID, task.ID)

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -239,7 +240,7 @@ func (s execSession) talkOn(ctx context.Context, screen *terminal.Raw) {
 			stop()
 			close(over)
 		}
-		sleep.For(ctx, remoteInterval)
+		sleep.For(ctx, taskoutput.RemoteInterval)
 	}
 }
 

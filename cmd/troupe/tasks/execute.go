@@ -25,7 +25,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secretflag"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/execution"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -60,7 +61,7 @@ type executeFlags struct {
 	app             *string
 	marathon        cli.Service
 	group, image    *string
-	secretVariables secretflag.Flag
+	secretVariables cli.SecretFlag
 
 	upload upload
 }
@@ -126,7 +127,7 @@ the output and exits with the status of the command. The command gets standard i
 	flags.MessageVar(set, &f.taskGroup, "task_group", "TaskGroupInfo in JSON, or a file with it", "agent_id")
 	set.JSONFunc("env", "environment variables, as a JSON object", flags.Into(&f.environment, flags.Variables))
 	set.JSONFunc("labels", "labels of the task, as a JSON object", flags.Into(&f.labels, flags.Variables))
-	f.secretVariables = secretflag.Define(set)
+	f.secretVariables = cli.DefineSecretFlag(set)
 	f.group = set.Text("group", "", "group to which the task belongs, such as /lab (default: the only group of a deployer)")
 	f.app = set.Text("app", "", "app of Marathon whose settings the command uses, or a stopped member for its volumes")
 	f.marathon = builtin.Marathon.DefineAddress(set)
@@ -213,8 +214,8 @@ func (f *executeFlags) run(command *cobra.Command) error {
 		}
 		defer dialogue.end()
 	} else if *f.follow {
-		output := outputOverHTTP(command.Context(), access, scheduler.group)
-		output.labeled = len(scheduler.Tasks) > 1 && !scheduler.group
+		output := taskoutput.OutputOverHTTP(command.Context(), access, scheduler.Group)
+		output.Labeled = len(scheduler.Tasks) > 1 && !scheduler.Group
 		defer output.FinishAll()
 		scheduler.Watch = output.Watch
 	}
@@ -225,7 +226,7 @@ func (f *executeFlags) run(command *cobra.Command) error {
 		return err
 	}
 	if isDetached() {
-		scheduler.started = leaveTerminal
+		scheduler.Started = leaveTerminal
 	}
 	format := client.Protobuf
 	if strings.HasSuffix(*f.contentType, "json") {
@@ -234,7 +235,7 @@ func (f *executeFlags) run(command *cobra.Command) error {
 	backoff := f.backoff(scheduler)
 	scheduler.Waiting = backoff
 	if credential, _ := f.way.Credential(); credential != nil { // Access has reported any error.
-		scheduler.usesToken = clusteraccess.IsToken(credential.Principal)
+		scheduler.UsesToken = clusteraccess.IsToken(credential.Principal)
 	}
 	return backoff.During(command.Context(), func(ctx context.Context) error {
 		_, err := driver.Run(ctx, driver.Options{
@@ -246,7 +247,7 @@ func (f *executeFlags) run(command *cobra.Command) error {
 			Leader: source,
 			// After the launch, log messages about the connection are irrelevant. Before it, backoff reports problems.
 			Log: plainLog().Hook(zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) {
-				if !backoff.over() {
+				if !backoff.Over() {
 					e.Discard()
 				}
 			})),
@@ -272,23 +273,20 @@ func (f *executeFlags) groupRole() string {
 	return strings.Trim(*f.group, "/")
 }
 
-func (f *executeFlags) backoff(e *Execution) *Waiting {
-	w := &Waiting{Role: cmp.Or(f.groupRole(), *f.role), timeout: *f.timeout, Quiet: time.Second, Launched: make(chan struct{})}
+func (f *executeFlags) backoff(e *execution.Execution) *execution.Waiting {
+	w := &execution.Waiting{Role: cmp.Or(f.groupRole(), *f.role), Timeout: *f.timeout, Quiet: time.Second, Launched: make(chan struct{})}
 	w.Leader = func(ctx context.Context) (cli.Endpoint, error) { return f.master.Leader(ctx, f.way) }
-	w.Needs = e.needs()
+	w.Needs = e.Needs()
 	return w
 }
-
-// notAuthorized begins the ERROR event for a framework without permission, also in Mesos. The event has no code.
-const notAuthorized = "Not authorized"
 
 var unauthorizedReasons = []mesos.TaskStatus_Reason{mesos.TaskStatus_REASON_TASK_UNAUTHORIZED, mesos.TaskStatus_REASON_TASK_GROUP_UNAUTHORIZED}
 
 // exit determines the exit status from the results of the tasks.
-func (f *executeFlags) exit(e *Execution, failure error) error {
+func (f *executeFlags) exit(e *execution.Execution, failure error) error {
 	asTask := *f.exitStatus == exitAsTask || *f.interactive && !f.set.Changed("exit_status")
 	switch {
-	case (e.Decisive == nil || e.usesToken) && failure != nil && strings.HasPrefix(failure.Error(), notAuthorized):
+	case (e.Decisive == nil || e.UsesToken) && failure != nil && strings.HasPrefix(failure.Error(), execution.NotAuthorized):
 		return cli.Refused(failure)
 	case e.Decisive == nil: // No task has ended.
 	case *f.exitStatus != ExitAlwaysOK && slices.Contains(unauthorizedReasons, e.Decisive.GetReason()):
@@ -296,7 +294,7 @@ func (f *executeFlags) exit(e *Execution, failure error) error {
 	case *f.exitStatus == ExitAlwaysOK, asTask && e.Decisive.GetState() == mesos.TaskState_TASK_FINISHED:
 		return nil
 	case asTask:
-		if status, ran := ExitStatusOf(e.Decisive); ran {
+		if status, ran := execution.ExitStatusOf(e.Decisive); ran {
 			return cli.ExitStatus(status)
 		}
 	}
@@ -393,13 +391,13 @@ func (f *executeFlags) frameworkInfo() (*mesos.FrameworkInfo, error) {
 }
 
 // scheduler creates the scheduler according to the flags.
-func (f *executeFlags) scheduler() (*Execution, error) {
-	e := &Execution{out: os.Stdout, role: *f.role, killAfter: *f.killAfter}
+func (f *executeFlags) scheduler() (*execution.Execution, error) {
+	e := &execution.Execution{Out: os.Stdout, Role: *f.role, KillAfter: *f.killAfter}
 	switch {
 	case f.task != nil:
 		e.Tasks = f.instancesOf(f.task)
 	case f.taskGroup != nil:
-		e.Tasks, e.group, e.networks = f.taskGroup.Tasks, true, cli.SplitList(*f.networks)
+		e.Tasks, e.Group, e.Networks = f.taskGroup.Tasks, true, cli.SplitList(*f.networks)
 		if len(e.Tasks) == 0 {
 			return nil, fmt.Errorf("flag --task_group: no tasks")
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -227,7 +228,7 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 		}
 		return c.awaitResult(ctx)
 	}
-	copier := &TaskOutput{Interval: remoteInterval}
+	copier := &taskoutput.TaskOutput{Interval: taskoutput.RemoteInterval}
 	session, sendsInput := execSession{agent: box.Agent, id: box.Task.Container(), input: os.Stdin}, c.interactive && !c.run.hasResult()
 	if sendsInput && c.tty {
 		screen, err := takeScreen()
@@ -245,7 +246,7 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 	for name, out := range map[string]io.Writer{"stdout": target.Verbatim(command.OutOrStdout()), "stderr": target.Verbatim(command.ErrOrStderr())} {
 		log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1}
 		copying.Go(func() {
-			err := copier.follow(func(out io.Writer) error { return log.CopyTo(ctx, out) }, out, over)
+			err := copier.Follow(func(out io.Writer) error { return log.CopyTo(ctx, out) }, out, over)
 			if err != nil && ctx.Err() == nil && !cli.IsNotFound(err) {
 				fmt.Fprintf(os.Stderr, "warning: can't read the %s of %s: %v\n", name, box.Task.ID, err)
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 )
 
 func newForwardCommand() *cobra.Command {
@@ -285,7 +286,7 @@ func (f *forwarding) connect(ctx context.Context, local, remote int) (io.ReadWri
 				return nil, err
 			}
 		}
-		if !sleep.For(ctx, remoteInterval) { // A new instance may still be starting.
+		if !sleep.For(ctx, taskoutput.RemoteInterval) { // A new instance may still be starting.
 			return nil, err
 		}
 	}

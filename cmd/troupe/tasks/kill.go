@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"syscall"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -79,9 +79,6 @@ func runningTask(ctx context.Context, e cli.Endpoint, framework, id string) (cli
 	return running[0], nil
 }
 
-// killInterval is the interval between checks whether the task has ended.
-const killInterval = 100 * time.Millisecond
-
 // kill returns the final state of the task.
 func kill(ctx context.Context, e cli.Endpoint, task cli.TaskState, grace time.Duration) (state string, err error) {
 	defer cli.ShowActivity(func() string { return "waiting for termination of task " + task.ID })()
@@ -94,7 +91,7 @@ func kill(ctx context.Context, e cli.Endpoint, task cli.TaskState, grace time.Du
 		return "", err
 	}
 	answer.Close()
-	return awaitEnd(ctx, e, task, nil, nil)
+	return taskoutput.AwaitEnd(ctx, e, task, nil, nil)
 }
 
 func isNotFound(err error) bool {
@@ -130,48 +127,10 @@ func killContainer(ctx context.Context, e cli.Endpoint, task cli.TaskState, grac
 	}
 	patience := time.NewTimer(grace)
 	defer patience.Stop()
-	return awaitEnd(ctx, e, task, patience.C, func() error {
+	return taskoutput.AwaitEnd(ctx, e, task, patience.C, func() error {
 		if err := signal(syscall.SIGKILL); err != nil {
 			return fmt.Errorf("task %s is still running after %s, and killing it failed: %w", task.ID, units.FormatDuration(grace), err)
 		}
 		return nil
 	})
-}
-
-// awaitEnd returns the final state of the task. If it is still running at the time of overdue, it calls insist.
-func awaitEnd(ctx context.Context, e cli.Endpoint, task cli.TaskState, overdue <-chan time.Time, insist func() error) (state string, err error) {
-	look := time.NewTicker(killInterval)
-	defer look.Stop()
-	var failover time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return "", fmt.Errorf("kill of task %s was requested, its state is unknown: %w", task.ID, context.Cause(ctx))
-		case <-overdue:
-			if err := insist(); err != nil {
-				return "", err
-			}
-		case <-look.C:
-			found, err := e.FindTasks(ctx, task.FrameworkID, task.ID)
-			if cli.StatusOf(cli.ForScripts(err)) == cli.StatusUnreachable {
-				failover = time.Now()
-			}
-			if err != nil && time.Since(failover) < cli.FailoverTime {
-				continue
-			}
-			if err != nil {
-				return "", err
-			}
-			// The framework may have started another task with the same ID.
-			i := slices.IndexFunc(found, func(t cli.TaskState) bool {
-				return task.Container() == nil || t.Container().GetValue() == task.Container().GetValue()
-			})
-			if i < 0 {
-				return "state unknown, removed by the master", nil
-			}
-			if found[i].Ended() {
-				return found[i].State, nil
-			}
-		}
-	}
 }

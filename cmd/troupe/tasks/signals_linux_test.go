@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/execution"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -11,7 +12,7 @@ func TestSignalsAreThoseOfLinux(t *testing.T) {
 	const coreDumped = 0x80
 	for number := 1; number <= 64; number++ {
 		description := syscall.Signal(number).String()
-		if got, known := ExitStatusOf(&mesos.TaskStatus{Message: new("Command terminated with signal " + description)}); !known || got != 128+number {
+		if got, known := execution.ExitStatusOf(&mesos.TaskStatus{Message: new("Command terminated with signal " + description)}); !known || got != 128+number {
 			t.Errorf("%q results in status %d (%v), want %d", description, got, known, 128+number)
 		}
 		if got := shellStatus(int32(number | coreDumped)); got != 128+number {

@@ -20,7 +20,6 @@ import (
 	"github.com/troupe-project/troupe/actors/replay"
 	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/observe"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
 )
 
@@ -33,7 +32,7 @@ func NewCommand() *cobra.Command {
 and --trace=DIR records one from its start. The arguments are files, directories, or text exports (see "troupe trace export").`,
 	}
 	command.AddCommand(
-		observe.NewRecordCommand(), newReplayCommand(), newShowCommand(), newDiffCommand(), newStatsCommand(),
+		newReplayCommand(), newShowCommand(), newDiffCommand(), newStatsCommand(),
 		newShrinkCommand(), newExportCommand(),
 	)
 	return command

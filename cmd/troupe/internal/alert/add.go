@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -98,7 +98,7 @@ func completeRequest(command *cobra.Command, request *alerts.NewReceiver, severi
 func readSecrets(command *cobra.Command, request *alerts.NewReceiver) (err error) {
 	fromInput := request.Url == "-"
 	if fromInput {
-		if request.Url, err = secret.ReadLine(command, "URL"); err != nil {
+		if request.Url, err = secretapi.ReadLine(command, "URL"); err != nil {
 			return err
 		}
 		request.Url = strings.TrimSpace(request.Url)
@@ -113,7 +113,7 @@ func readSecrets(command *cobra.Command, request *alerts.NewReceiver) (err error
 	if fromInput {
 		return errors.New("the URL on standard input needs the password, as in smtps://USER:PASSWORD@HOST")
 	}
-	password, err := secret.ReadLine(command, "password of "+cli.Printable(server.User.Username()))
+	password, err := secretapi.ReadLine(command, "password of "+cli.Printable(server.User.Username()))
 	server.User = url.UserPassword(server.User.Username(), password)
 	request.Url = server.String()
 	return err

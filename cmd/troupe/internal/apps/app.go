@@ -1,4 +1,4 @@
-// Package apps implements `troupe app`, and the changes of apps that other commands request.
+// Package apps implements `troupe app` and `troupe marathon import`.
 package apps
 
 import (
@@ -20,9 +20,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -76,33 +76,33 @@ func newAppRunCommand() *cobra.Command {
 	set := flags.On(command.Flags())
 	way, given := defineRollouts(set), defineApp(set, 1, 1, 128)
 	command.RunE = func(command *cobra.Command, args []string) error {
-		id, app, err := given.read(command, args, way.marathonAddress, "container")
+		id, app, err := given.read(command, args, way.Marathon, "container")
 		if err != nil {
 			return err
 		}
-		checked, err := given.addImageDefaults(command, app, way.marathonAddress)
+		checked, err := given.addImageDefaults(command, app, way.Marathon)
 		if err != nil {
 			return err
 		}
-		if err := way.confirmFlags(command, given, id, app); err != nil {
+		if err := confirmFlags(command, way, given, id, app); err != nil {
 			return err
 		}
-		err = way.rollOutFlags(command, given, "put", id, app)
+		err = rollOutFlags(command, way, given, "put", id, app)
 		if builtin.RefusesField(err, "container.portMappings."+privateField) && (*given.port != 0 || *given.file == "") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the app's port bypasses the firewall of its host, because this cluster doesn't support private ports yet")
 			for _, mapping := range portMappings(app) {
 				delete(mapping, privateField)
 			}
-			err = way.rollOutFlags(command, given, "put", id, app)
+			err = rollOutFlags(command, way, given, "put", id, app)
 		}
 		if checked && builtin.RefusesField(err, "healthChecks") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet")
 			delete(app, "healthChecks")
-			err = way.rollOutFlags(command, given, "put", id, app)
+			err = rollOutFlags(command, way, given, "put", id, app)
 		}
 		if err == nil {
-			way.reportPorts(command, id)
-			way.warnOfEmptiedFolders(command, id)
+			reportPorts(command, way, id)
+			warnOfEmptiedFolders(command, way, id)
 		}
 		return err
 	}
@@ -120,20 +120,20 @@ func newAppUpdateCommand() *cobra.Command {
 	}
 	set := flags.On(command.Flags())
 	way, given := defineRollouts(set), defineApp(set, 0, 0, 0)
-	command.ValidArgsFunction = way.complete
+	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		given.mustExist = true
-		id, app, err := given.read(command, args, way.marathonAddress, "container", "env")
+		id, app, err := given.read(command, args, way.Marathon, "container", "env")
 		if err != nil {
 			return err
 		}
 		if len(app) == 1 {
 			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --env_secret, --image, --build, --volume, --network, --domain, --port or --health")}
 		}
-		if err := way.confirmFlags(command, given, id, app); err != nil {
+		if err := confirmFlags(command, way, given, id, app); err != nil {
 			return err
 		}
-		return way.rollOutFlags(command, given, "update", id, app)
+		return rollOutFlags(command, way, given, "update", id, app)
 	}
 	return command
 }
@@ -141,27 +141,27 @@ func newAppUpdateCommand() *cobra.Command {
 func newAppListCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{Use: "list", Short: "List apps with their running instances", Args: cli.NoArguments})
 	set := flags.On(command.Flags())
-	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
+	way, listing := apps.DefineMarathon(set), cli.DefineListing(set)
 	group := command.Flags().String("group", "", "list only the apps of this group")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			apps, err := way.Apps(ctx, marathonapi.EmbedLastFailure, marathonapi.EmbedRollout)
+			found, err := way.Apps(ctx, marathonapi.EmbedLastFailure, marathonapi.EmbedRollout)
 			if err != nil {
 				return cli.Listed{}, err
 			}
 			if *group != "" {
-				if apps, err = inGroup(apps, *group); err != nil {
+				if found, err = inGroup(found, *group); err != nil {
 					return cli.Listed{}, err
 				}
 			}
-			waits, err := readWaits(ctx, way.api)
-			if err == nil && slices.ContainsFunc(apps, func(app marathonapi.App) bool { return app.TasksRunning < app.Instances }) {
-				err = addLostHosts(ctx, way.api, waits)
+			waits, err := apps.ReadWaits(ctx, way.API)
+			if err == nil && slices.ContainsFunc(found, func(app marathonapi.App) bool { return app.TasksRunning < app.Instances }) {
+				err = addLostHosts(ctx, way.API, waits)
 			}
-			listed := cli.Listed{Objects: apps, Table: func(out io.Writer) error {
+			listed := cli.Listed{Objects: found, Table: func(out io.Writer) error {
 				table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 				fmt.Fprintln(table, "APP\tRUNNING\tHEALTHY\tSTATUS")
-				for _, app := range apps {
+				for _, app := range found {
 					healthy := "-"
 					if len(app.HealthChecks) > 0 {
 						healthy = strconv.Itoa(app.TasksHealthy)
@@ -170,7 +170,7 @@ func newAppListCommand() *cobra.Command {
 				}
 				return table.Flush()
 			}}
-			for _, app := range apps {
+			for _, app := range found {
 				listed.Names = append(listed.Names, app.ID)
 			}
 			return listed, err
@@ -181,20 +181,20 @@ func newAppListCommand() *cobra.Command {
 
 func newAppScaleCommand() *cobra.Command {
 	command := &cobra.Command{Use: "scale ID INSTANCES", Short: "Set the number of instances of an app", Args: cli.Arguments(2, 2, "an app id and the number of instances")}
-	way := defineMarathonChange(flags.On(command.Flags()))
-	command.ValidArgsFunction = way.complete
+	way := apps.DefineMarathonChange(flags.On(command.Flags()))
+	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		instances, err := strconv.ParseUint(args[1], 10, 31)
 		if err != nil {
 			return cli.UsageError{Err: fmt.Errorf("%q: expected a number of instances", args[1])}
 		}
-		if err := (rollouts{marathonAddress: way}).confirmEffects(command, map[string]any{"id": args[0], "instances": instances}); err != nil {
+		if err := confirmEffects(command, apps.Rollouts{Marathon: way}, map[string]any{"id": args[0], "instances": instances}); err != nil {
 			return err
 		}
-		defer way.watchInterruptions(command)()
-		scaling := way.awaiting()
-		scaling.timeout = new(time.Duration)
-		return scaling.runAndReport(command, changeOf("update", args[0], map[string]any{"instances": instances}))
+		defer watchInterruptions(command, way)()
+		scaling := way.Awaiting()
+		scaling.Timeout = new(time.Duration)
+		return runAndReport(command, scaling, changeOf("update", args[0], map[string]any{"instances": instances}))
 	}
 	return command
 }
@@ -205,14 +205,14 @@ func newAppCancelCommand() *cobra.Command {
 		Short: "Cancel the deployment of an app and roll it back",
 		Args:  cli.Arguments(1, 1, "an app id"),
 	}
-	way := defineMarathonChange(flags.On(command.Flags()))
-	command.ValidArgsFunction = way.complete
-	yes := volumeflag.DefineYes(command)
+	way := apps.DefineMarathonChange(flags.On(command.Flags()))
+	command.ValidArgsFunction = way.Complete
+	yes := cli.DefineYesForVolumes(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		app, err := way.App(command.Context(), args[0])
 		if len(app.Deployments) == 0 { // Its change may be waiting for those of other apps.
 			id := appid.Absolute(args[0])
-			if canceled, err := cancelOperations(command.Context(), way.api, id); err != nil {
+			if canceled, err := cancelOperations(command.Context(), way.API, id); err != nil {
 				return err
 			} else if canceled {
 				_, err = fmt.Fprintf(command.OutOrStdout(), "%s: canceled the changes that had not begun\n", cli.Printable(id))
@@ -225,34 +225,34 @@ func newAppCancelCommand() *cobra.Command {
 		if len(app.Deployments) == 0 {
 			return cli.NotFound(fmt.Errorf("no deployment of %s in progress", app.ID))
 		}
-		if !*yes && !*way.force {
-			if err := confirmCancel(command.Context(), way.api, app.ID); err != nil {
+		if !*yes && !*way.Force {
+			if err := confirmCancel(command.Context(), way.API, app.ID); err != nil {
 				return err
 			}
 		}
-		defer reportOpened(command.Context(), way.api, command.ErrOrStderr(), app)
-		return way.changeApp(command, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0].ID), nil)
+		defer apps.ReportOpened(command.Context(), way.API, command.ErrOrStderr(), app)
+		return changeApp(command, way, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0].ID), nil)
 	}
 	return command
 }
 
 func newAppDeleteCommand() *cobra.Command {
 	var yes, purge *bool
-	command := newStackCommand("delete", "Delete an app and stop its instances", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
+	command := newStackCommand("delete", "Delete an app and stop its instances", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
 		if isGroup {
-			return way.deleteGroup(command, id, *purge, *yes)
+			return deleteGroup(command, way, id, *purge, *yes)
 		} else if *purge {
 			return cli.UsageError{Err: errors.New("flag --purge requires --group")}
 		}
 		if !*yes {
-			if err := confirmDeletion(command.Context(), way.api, id); err != nil {
+			if err := confirmDeletion(command.Context(), way.API, id); err != nil {
 				return err
 			}
 		}
-		defer way.watchReversals(command, id)()
-		return way.changeApp(command, id, "DELETE", builtin.AppPath(id, ""), nil)
+		defer watchReversals(command, way, id)()
+		return changeApp(command, way, id, "DELETE", builtin.AppPath(id, ""), nil)
 	})
-	yes = volumeflag.DefineYes(command)
+	yes = cli.DefineYesForVolumes(command)
 	command.Flag("group").Usage = "delete the group with this ID, and all its apps and pods"
 	purge = command.Flags().Bool("purge", false, "with --group, also delete its history, jobs, secrets, volumes and images; scripts need --yes")
 	command.Example = "  troupe app delete shop/web\n  troupe app delete --group shop-pr-7 --purge"

@@ -1,74 +1,19 @@
 package apps
 
 import (
-	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
-	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 )
 
 // The message about an exceeded memory limit continues with dozens of lines of statistics.
 func TestShowPrintsFirstLineOfFailure(t *testing.T) {
-	var app shownApp
+	var app apps.ShownApp
 	app.LastTaskFailure.State = "TASK_FAILED"
 	app.LastTaskFailure.Message = "Memory limit exceeded: Requested: 64MB Maximum Used: 64MB\n\nMEMORY STATISTICS: \ncache 0\n"
 	var out strings.Builder
-	if err := app.print(&out, nil); err != nil || !strings.HasSuffix(out.String(), "Maximum Used: 64MB\n") {
+	if err := printApp(&out, app, nil); err != nil || !strings.HasSuffix(out.String(), "Maximum Used: 64MB\n") {
 		t.Errorf("got %q, %v", &out, err)
-	}
-}
-
-// The advice names the task whose check has failed, since the app may have another one when the user follows it.
-func TestWhyNamesTheOutputOfAFailedCheck(t *testing.T) {
-	ago := func(d time.Duration) string { return time.Now().Add(-d).UTC().Format(time.RFC3339) }
-	withCheck := func(alive bool, firstSuccess time.Duration) string {
-		return fmt.Sprintf(`{"tasks": [{"id": "t1", "healthCheckResults": [{"alive": %v, "firstSuccess": %q, "lastFailure": %q, "lastFailureCause": "no"}]}]}`,
-			alive, ago(firstSuccess), ago(time.Minute))
-	}
-	for _, test := range []struct {
-		app     string
-		explain func(shownApp, *explain.Explanation)
-		want    bool
-	}{
-		{withCheck(false, time.Hour), shownApp.explainCheck, true},
-		{withCheck(true, time.Hour), shownApp.explainEarlierCheck, true},
-		{withCheck(true, time.Second), shownApp.explainEarlierCheck, false},
-		{`{"lastTaskFailure": {"taskId": "t1", "state": "TASK_KILLED", "termination": {"cause": "unhealthy"}}}`, shownApp.explainFailure, true},
-	} {
-		var app shownApp
-		if err := json.Unmarshal([]byte(test.app), &app); err != nil {
-			t.Fatal(err)
-		}
-		e := &explain.Explanation{}
-		test.explain(app, e)
-		if got, _ := json.Marshal(e); strings.Contains(string(got), "troupe tail --follow=false t1 checks.log") != test.want {
-			t.Errorf("%s: got %s", test.app, got)
-		}
-	}
-}
-
-func TestWhyShowsTheAgeOfAFailure(t *testing.T) {
-	var app shownApp
-	app.LastTaskFailure.State, app.LastTaskFailure.Host = "TASK_FAILED", "node1"
-	app.LastTaskFailure.Timestamp = time.Now().Add(-73 * time.Hour).UTC().Format(time.RFC3339)
-	e := &explain.Explanation{}
-	if app.explainFailure(e); len(e.Reasons) != 1 || !strings.Contains(e.Reasons[0].Text, ", 3d ago on node1, ") {
-		t.Errorf("got %+v", e.Reasons)
-	}
-}
-
-func TestColumnOfClients(t *testing.T) {
-	ports := shownPorts{
-		{TaskID: "a", Port: 1, Access: routing.AccessCluster}, {TaskID: "a", Port: 2, Access: routing.AccessCluster},
-		{TaskID: "b", Port: 1, Access: routing.AccessHost}, {TaskID: "b", Port: 2, Access: routing.AccessAnyone}, {TaskID: "c", Port: 2, Access: routing.AccessAnyone},
-	}
-	for task, want := range map[string]string{"a": "cluster", "b": "1: its host; 2: anyone", "c": "2: anyone", "unknown": "-"} {
-		if got := ports.column(task, []int{1, 2}); got != want {
-			t.Errorf("task %s: got %q, want %q", task, got, want)
-		}
 	}
 }

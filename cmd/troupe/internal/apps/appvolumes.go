@@ -6,16 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -25,7 +23,7 @@ func addVolumes(app map[string]any, values []string) error {
 	id := appid.Absolute(fmt.Sprint(app["id"]))
 	defaultName := path.Base(id)
 	for _, value := range values {
-		flag, err := volumeflag.Parse(value)
+		flag, err := cli.ParseVolumeFlag(value)
 		if err != nil {
 			return err
 		}
@@ -80,70 +78,9 @@ func orDefault(fields map[string]any, name string, value any) {
 	}
 }
 
-// namedVolumes returns the named volumes of an app. It asks Marathon only if the definition has any.
-func namedVolumes(ctx context.Context, client marathonapi.Client, app marathonapi.App) ([]marathonapi.Volume, error) {
-	if !slices.ContainsFunc(app.Container.Volumes, func(m marathonapi.Mount) bool { return m.Persistent != nil && m.Persistent.Name != "" }) {
-		return nil, nil
-	}
-	volumes, err := client.Volumes(ctx)
-	return slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return !slices.Contains(v.Apps, app.ID) }), err
-}
-
-// explainVolumes adds the problems of an app's named volumes that the explanation doesn't contain yet.
-func explainVolumes(e *explain.Explanation, volumes []marathonapi.Volume) {
-	for _, volume := range volumes {
-		if volume.Problem != "" {
-			explainVolume(e, volume.Problem)
-		}
-	}
-}
-
-// explainVolume adds a problem that Marathon has described. Its last sentence or clause can be advice.
-func explainVolume(e *explain.Explanation, problem string) {
-	reason, advice, found := strings.Cut(problem, ". ")
-	if !found {
-		reason, advice, _ = strings.Cut(problem, "; ")
-	}
-	advice = cmp.Or(advice, "Show the volumes: troupe volume list")
-	if !slices.ContainsFunc(e.Reasons, func(other *explain.Reason) bool { return other.Text == reason }) {
-		e.Because("volume", reason, strings.ToUpper(advice[:1])+advice[1:])
-	}
-}
-
-// ownVolumes returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
-func ownVolumes(ctx context.Context, client marathonapi.Client, id string, pod bool) (volumes []string, err error) {
-	add := func(host string, local []marathonapi.LocalVolume) {
-		for _, volume := range local {
-			volumes = append(volumes, volume.ContainerPath+" on "+host)
-		}
-	}
-	if pod {
-		var found marathonapi.Pod
-		found, err = client.Pod(ctx, id)
-		for _, instance := range found.Instances {
-			add(instance.AgentHostname, instance.LocalVolumes)
-		}
-	} else {
-		var found marathonapi.App
-		found, err = client.App(ctx, id)
-		for _, task := range found.Tasks {
-			add(task.Host, task.LocalVolumes)
-		}
-	}
-	if cli.IsNotFound(err) {
-		return nil, nil
-	}
-	return volumes, err
-}
-
-// OwnVolumes returns the persistent volumes that are deleted with an app or a pod, such as "data on host1".
-func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string, error) {
-	return ownVolumes(ctx, d.api, id, pod)
-}
-
 // confirmEffects asks on a terminal before the fields of a change endanger the data in volumes, or run an app without it. Scripts
 // get warnings. It ignores errors, which the change itself reports. images are those that the change deploys, as NAME@DIGEST.
-func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, images ...string) error {
+func confirmEffects(command *cobra.Command, f apps.Rollouts, fields map[string]any, images ...string) error {
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
 	if existing, err := f.App(ctx, id); err == nil {
 		definition = existing.Fields()
@@ -151,13 +88,13 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, 
 		return nil
 	}
 	maps.Copy(definition, fields)
-	planned, _, _ := Declared{rollouts: f, images: images}.Plan(ctx, []map[string]any{definition}, true)
+	planned, _, _ := apps.Declared{Rollouts: f, Images: images}.Plan(ctx, []map[string]any{definition}, true)
 	var warnings []string
 	for _, change := range planned {
 		if command.Flags().Lookup("cpus") != nil {
-			f.warnOfDefaults(command, id, change)
+			warnOfDefaults(command, f, id, change)
 		}
-		for _, text := range change.warnings() {
+		for _, text := range change.Confirmations() {
 			warnings = append(warnings, cli.Printable("app "+id+" "+text))
 		}
 	}
@@ -172,13 +109,13 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, 
 
 // confirmFlags calls confirmEffects for the change that rollOutFlags will make. If the command names a pushed tag, that change includes the
 // latest image of the tag.
-func (f rollouts) confirmFlags(command *cobra.Command, given appFlags, id string, app map[string]any) error {
-	if tags := (Definition{Fields: app}).tags(); tags != nil && (*given.image != "" || *given.file != "") {
-		if image, _ := newPush(command.Context(), f.api, id, tags...); image != "" { // The change reports errors.
-			return f.confirmEffects(command, app, image)
+func confirmFlags(command *cobra.Command, f apps.Rollouts, given appFlags, id string, app map[string]any) error {
+	if tags := (apps.Definition{Fields: app}).Tags(); tags != nil && (*given.image != "" || *given.file != "") {
+		if image, _ := newPush(command.Context(), f.API, id, tags...); image != "" { // The change reports errors.
+			return confirmEffects(command, f, app, image)
 		}
 	}
-	return f.confirmEffects(command, app)
+	return confirmEffects(command, f, app)
 }
 
 // confirmDeletion asks on a terminal before an app with volumes without a name is deleted.
@@ -186,7 +123,7 @@ func confirmDeletion(ctx context.Context, client marathonapi.Client, id string) 
 	if !terminal.IsAttended() {
 		return nil
 	}
-	volumes, err := ownVolumes(ctx, client, id, false)
+	volumes, err := apps.OwnVolumesAt(ctx, client, id, false)
 	if err != nil || len(volumes) == 0 {
 		return err
 	}
@@ -198,7 +135,7 @@ func confirmCancel(ctx context.Context, client marathonapi.Client, id string) er
 	if !terminal.IsAttended() {
 		return nil
 	}
-	found, err := readVersions(ctx, client, id)
+	found, err := apps.ReadVersions(ctx, client, id)
 	if err != nil || len(found.Versions) > 1 {
 		return err
 	}

@@ -22,11 +22,12 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 )
 
 // blueGreen is a deployment that replaces an app with one of the other color, like zdd of marathon-lb.
 type blueGreen struct {
-	marathonAddress
+	apps.Marathon
 	balancers                         *string
 	file                              *string
 	initial, linear, most             *uint32
@@ -56,7 +57,7 @@ roll back with --complete-prev.`,
 		Args: cli.NoArguments,
 	}
 	set := flags.On(command.Flags())
-	d := &blueGreen{marathonAddress: defineMarathonPlace(set)}
+	d := &blueGreen{Marathon: apps.DefineMarathon(set)}
 	set.Bool("force", false, "")
 	set.Lookup("force").Hidden = true // There is no prompt to skip.
 	d.balancers = set.Text("marathon-lb", "", "HAProxy URL, http://host:9090; comma-separated for several, or a name that resolves to all of them")
@@ -70,7 +71,7 @@ roll back with --complete-prev.`,
 	d.resume = set.Bool("resume", false, "continue an interrupted deployment")
 	d.current = set.Bool("complete-cur", false, "finish an interrupted deployment: keep only the new version")
 	d.previous = set.Bool("complete-prev", false, "roll back an interrupted deployment: keep only the old version")
-	d.force = d.previous // A rollback must not wait for instances that never start.
+	d.Force = d.previous // A rollback must not wait for instances that never start.
 	d.dryRun = set.Bool("dry-run", false, "print the new app definition without deploying it")
 	d.hook = set.Text("pre-kill-hook", "", "program to run before instances are killed")
 	command.RunE = func(command *cobra.Command, _ []string) error {
@@ -144,7 +145,7 @@ func (d *blueGreen) begin(ctx context.Context, app *colouredApp, there []bluegre
 		return app.print(d.out)
 	}
 	fmt.Fprintf(d.out, "starting %s with %v instances\n", app.id(), app.definition["instances"])
-	return d.change(ctx, "PUT", builtin.AppPath(app.id(), ""), app.definition)
+	return d.ChangeAndWait(ctx, "PUT", builtin.AppPath(app.id(), ""), app.definition)
 }
 
 // swap runs all remaining steps. Each of them begins with the current state.
@@ -204,23 +205,23 @@ func (d *blueGreen) take(ctx context.Context, swap *bluegreen.Swap, next bluegre
 	switch {
 	case next.Scale != "":
 		fmt.Fprintf(d.out, "scaling %s to %d instances\n", next.Scale, next.Instances)
-		return false, d.change(ctx, "PATCH", builtin.AppPath(next.Scale, ""), map[string]any{"instances": next.Instances})
+		return false, d.ChangeAndWait(ctx, "PATCH", builtin.AppPath(next.Scale, ""), map[string]any{"instances": next.Instances})
 	case next.Kill != nil:
 		if err := d.runHook(ctx, swap, next.Kill); err != nil {
 			return false, err
 		}
 		fmt.Fprintf(d.out, "killing %d of %d instances of %s\n", len(next.Kill), swap.Outgoing.Instances, swap.Outgoing.ID)
-		return false, d.change(ctx, "POST", "/v2/tasks/delete?scale=true", map[string]any{"ids": next.Kill})
+		return false, d.ChangeAndWait(ctx, "POST", "/v2/tasks/delete?scale=true", map[string]any{"ids": next.Kill})
 	case next.Delete != "":
 		fmt.Fprintf(d.out, "deleting %s\n", next.Delete)
-		if err := d.change(ctx, "DELETE", builtin.AppPath(next.Delete, ""), nil); err != nil {
+		if err := d.ChangeAndWait(ctx, "DELETE", builtin.AppPath(next.Delete, ""), nil); err != nil {
 			return false, err
 		}
 		if swap.Incoming.Instances == swap.Goal {
 			return true, nil
 		}
 		fmt.Fprintf(d.out, "scaling %s to %d instances\n", swap.Incoming.ID, swap.Goal)
-		return true, d.change(ctx, "PATCH", builtin.AppPath(swap.Incoming.ID, ""), map[string]any{"instances": swap.Goal})
+		return true, d.ChangeAndWait(ctx, "PATCH", builtin.AppPath(swap.Incoming.ID, ""), map[string]any{"instances": swap.Goal})
 	}
 	return true, nil
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secretflag"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 )
 
 // appFlags defines an app by a file, by flags, which take precedence, or by both.
@@ -22,9 +22,9 @@ type appFlags struct {
 	file    *string
 	values  map[string]any // by flag name
 	env     *[]string
-	secrets secretflag.Flag
+	secrets cli.SecretFlag
 	image   *string
-	build   images.BuildFlags
+	build   imageapi.BuildFlags
 	volumes *[]string
 	port    *uint16
 	health  *string
@@ -33,7 +33,7 @@ type appFlags struct {
 	// hasNetwork is set by read if the file or a flag chooses the network.
 	hasNetwork *bool
 	// built is the result of --build. The method read sets it.
-	built *images.Pushed
+	built *imageapi.Pushed
 	// mustExist prevents a build for an unknown app.
 	mustExist bool
 }
@@ -46,12 +46,12 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		"cpus":      set.Float64("cpus", cpus, "CPUs per instance"),
 		"mem":       set.Float64("mem", mem, "memory per instance, in MB"),
 	}, env: set.FlagSet.StringArray("env", nil, "environment variable, NAME=VALUE; can be repeated"),
-		secrets: secretflag.Define(set),
+		secrets: cli.DefineSecretFlag(set),
 		domains: defineDomains(set),
 		network: defineNetwork(set), hasNetwork: new(bool),
 		image:   set.Text("image", "", "Docker image for the instances"),
-		build:   images.DefineBuild(set),
-		built:   new(images.Pushed),
+		build:   imageapi.DefineBuild(set),
+		built:   new(imageapi.Pushed),
 		volumes: set.FlagSet.StringArray("volume", nil, "named volume, [NAME:]PATH[:SIZE][:ro], by default with the app's name and no limit; can be repeated"),
 		port:    set.Uint16("port", 0, "port of the program in the image; each instance gets its own port on the host that leads to it"),
 		health:  set.Text("health", "", "path for HTTP health checks, such as /health")}
@@ -59,7 +59,7 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 
 // read returns the app in the API's format, and its ID, which may be the command's argument. Of the fields in kept, flags
 // change only their part; the rest is that of the file or of the existing app.
-func (f appFlags) read(command *cobra.Command, args []string, marathon marathonAddress, kept ...string) (id string, app map[string]any, err error) {
+func (f appFlags) read(command *cobra.Command, args []string, marathon apps.Marathon, kept ...string) (id string, app map[string]any, err error) {
 	app = map[string]any{}
 	if *f.file != "" {
 		if app, err = cli.ReadDefinition(*f.file, command.InOrStdin(), "app"); err != nil {
@@ -95,7 +95,7 @@ func (f appFlags) read(command *cobra.Command, args []string, marathon marathonA
 
 // addImageDefaults makes a new app with --image behave like `docker run`: it gets its own network and the health check of
 // its image, unless the definition has others. It reports whether it added the check.
-func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, marathon marathonAddress) (checked bool, err error) {
+func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, marathon apps.Marathon) (checked bool, err error) {
 	container, _ := app["container"].(map[string]any)
 	if *f.image == "" || container["type"] != "DOCKER" {
 		return false, nil
@@ -119,7 +119,7 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 }
 
 // addCurrent adds those of the fields that flags change in part, unless the file contains them or the app is new.
-func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon marathonAddress, fields []string) error {
+func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon apps.Marathon, fields []string) error {
 	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0 || len(*f.volumes) > 0}
 	changed["networks"] = *f.port != 0 || f.network.changed()
 	changed["labels"], changed["secrets"] = f.domains.changed(), f.set.Changed("env_secret")

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
@@ -25,26 +26,26 @@ import (
 )
 
 // deleteGroup deletes a group with its apps and pods, and lists the volumes, jobs and secrets that stay. With purge, it deletes those too.
-func (p marathonAddress) deleteGroup(command *cobra.Command, id string, purge, yes bool) error {
+func deleteGroup(command *cobra.Command, p apps.Marathon, id string, purge, yes bool) error {
 	ctx, out := command.Context(), command.OutOrStdout()
 	if id = appid.Absolute(id); id == "/" {
 		return cli.UsageError{Err: errors.New("the group / contains all apps; delete its groups one by one")}
 	}
-	found, err := readServices(ctx, p.api)
+	found, err := apps.ReadServices(ctx, p.API)
 	if err != nil {
 		return err
 	}
-	exists := slices.ContainsFunc(found.groups, func(group serviceGroup) bool { return group.ID == id })
-	members := slices.DeleteFunc(found.all, func(one *Definition) bool { return !appid.Inside(one.ID, id) })
+	exists := slices.ContainsFunc(found.Groups, func(group apps.ServiceGroup) bool { return group.ID == id })
+	members := slices.DeleteFunc(found.Definitions, func(one *apps.Definition) bool { return !appid.Inside(one.ID, id) })
 	if purge {
-		return p.purgeGroup(command, id, members, exists, yes)
+		return purgeGroup(command, p, id, members, exists, yes)
 	} else if !exists {
 		return cli.NotFound(fmt.Errorf("the group %s doesn't exist", id))
 	}
 	if !yes && terminal.IsAttended() {
 		var lost []string
 		for _, one := range members {
-			volumes, err := ownVolumes(ctx, p.api, one.ID, one.Pod)
+			volumes, err := apps.OwnVolumesAt(ctx, p.API, one.ID, one.Pod)
 			if lost = append(lost, volumes...); err != nil {
 				return err
 			}
@@ -55,13 +56,13 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, purge, y
 			}
 		}
 	}
-	if err := p.change(ctx, "DELETE", "/v2/groups"+id, nil); err != nil || *p.quiet {
+	if err := p.ChangeAndWait(ctx, "DELETE", "/v2/groups"+id, nil); err != nil || *p.Quiet {
 		return err
 	}
 	for _, one := range members {
 		fmt.Fprintln(out, cli.Printable(one.ID)+": deleted")
 	}
-	if err := printRemains(ctx, p.api, out, id); err != nil { // The deletion itself has succeeded.
+	if err := printRemains(ctx, p.API, out, id); err != nil { // The deletion itself has succeeded.
 		fmt.Fprintf(command.ErrOrStderr(), "warning: volumes, jobs or secrets of %s may stay; failed to list them: %v\n", cli.Printable(id), err)
 	}
 	return nil

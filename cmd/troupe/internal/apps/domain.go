@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -11,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -80,10 +79,6 @@ func (f domainFlags) apply(app map[string]any) {
 	}
 }
 
-func warnOfDomain(warnings io.Writer, d marathonapi.Domain, problem marathonapi.DomainProblem) {
-	fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.Title()+": "+problem.Text+". "+problem.Advice)))
-}
-
 func printDomains(out io.Writer, all ...marathonapi.Domain) {
 	for _, d := range all {
 		line := "domain: " + d.URL
@@ -104,15 +99,9 @@ func printDomains(out io.Writer, all ...marathonapi.Domain) {
 	}
 }
 
-// domainsWait limits the wait for routes and certificates after a change.
-const domainsWait = time.Minute
-
-// listenWait limits the wait for an instance that refuses connections. Without a health check, it may still be starting.
-const listenWait = 5 * time.Second
-
 // reportDomains prints the addresses of an app after a change, when they work or can't work yet. The change has
 // succeeded in either case.
-func (f rollouts) reportDomains(command *cobra.Command, id string) error {
+func reportDomains(command *cobra.Command, f apps.Rollouts, id string) error {
 	ctx, warnings := command.Context(), command.ErrOrStderr()
 	app, err := f.App(ctx, id, marathonapi.EmbedDomains)
 	if err != nil {
@@ -130,73 +119,23 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 	if ports := undeclaredPorts(app); len(ports) > 0 && command.Flags().Changed("domain") {
 		fmt.Fprintf(warnings, "warning: %d is not one of the app's ports; requests get status 502 unless it listens there\n", ports[0])
 	}
-	if !*f.detach {
-		if app, err = f.awaitDomains(ctx, app, time.Now()); err != nil {
+	if !*f.Detach {
+		if app, err = f.AwaitDomains(ctx, app, time.Now()); err != nil {
 			return err
 		}
-		warnOfBypass(ctx, f.api, warnings, app)
+		apps.WarnOfBypass(ctx, f.API, warnings, app)
 	}
 	for _, d := range app.Domains {
-		if !*f.quiet {
+		if !*f.Quiet {
 			fmt.Fprintln(command.OutOrStdout(), cli.Printable(d.URL))
 		}
 		for _, problem := range d.Problems {
-			if !*f.detach || problem.Cause == "no_balancer" || problem.Cause == "not_in_haproxy" { // Otherwise, the instances haven't started yet.
-				warnOfDomain(warnings, d, problem)
+			if !*f.Detach || problem.Cause == "no_balancer" || problem.Cause == "not_in_haproxy" { // Otherwise, the instances haven't started yet.
+				apps.WarnOfDomain(warnings, d, problem)
 			}
 		}
 	}
 	return nil
-}
-
-// ReportDomains is like reportDomains for several apps, whose changes are complete.
-func (d Declared) ReportDomains(ctx context.Context, out, warnings io.Writer, ids []string) {
-	began := time.Now()
-	for _, id := range ids {
-		app, err := d.App(ctx, id, marathonapi.EmbedDomains)
-		if err == nil {
-			app, err = d.awaitDomains(ctx, app, began)
-		}
-		if err != nil {
-			fmt.Fprintln(warnings, cli.Printable("warning: failed to check the domains of "+id+": "+err.Error()))
-			continue
-		}
-		warnOfBypass(ctx, d.api, warnings, app)
-		for _, domain := range app.Domains {
-			fmt.Fprintln(out, cli.Printable("app "+id+": "+domain.URL))
-			for _, problem := range domain.Problems {
-				warnOfDomain(warnings, domain, problem)
-			}
-		}
-	}
-}
-
-func (f rollouts) awaitDomains(ctx context.Context, app marathonapi.App, began time.Time) (_ marathonapi.App, err error) {
-	defer cli.ShowActivity(func() string { return "waiting for routes and certificates" })()
-	isStarting := func(d marathonapi.Domain) bool { return d.Has("instance_down") && time.Since(began) < listenWait }
-	for err == nil && (slices.ContainsFunc(app.Domains, marathonapi.Domain.IsPending) || slices.ContainsFunc(app.Domains, isStarting)) && time.Since(began) < domainsWait {
-		if !sleep.For(ctx, marathonapi.PollInterval) {
-			return app, context.Cause(ctx)
-		}
-		app, err = f.App(ctx, app.ID, marathonapi.EmbedDomains)
-	}
-	return app, err
-}
-
-// reportOpened warns if a change has removed a protection from the domains of an app.
-func reportOpened(ctx context.Context, client marathonapi.Client, warnings io.Writer, before marathonapi.App) {
-	if !before.IsProtected() {
-		return
-	}
-	after, err := client.App(ctx, before.ID)
-	if err != nil || after.Labels[pb.DomainLabel] == "" {
-		return
-	}
-	for _, lost := range [][2]string{{pb.PasswordLabel, "without a password"}, {pb.AllowLabel, "to all addresses"}} {
-		if before.Labels[lost[0]] != "" && after.Labels[lost[0]] == "" {
-			fmt.Fprintln(warnings, cli.Printable("warning: this version of "+after.ID+" serves "+after.Labels[pb.DomainLabel]+" "+lost[1]))
-		}
-	}
 }
 
 // undeclaredPorts returns the numbers in the app's domains that are not among its ports. They can still be right, because an
@@ -212,4 +151,17 @@ func undeclaredPorts(a marathonapi.App) (numbers []int) {
 		}
 	}
 	return numbers
+}
+
+// describeRules returns what the built-in balancer does in addition to passing requests on.
+func describeRules(r marathonapi.Route) string {
+	switch {
+	case r.Denied: // A problem of the domain explains it, unless HAProxy serves it.
+		return ""
+	case r.Redirect != "":
+		return " It redirects to " + r.Redirect + "."
+	case r.StripPath:
+		return " The app receives paths without " + r.Path + "." + apps.DescribeProtection(r)
+	}
+	return apps.DescribeProtection(r)
 }

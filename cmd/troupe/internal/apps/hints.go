@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -19,11 +20,11 @@ import (
 
 // This file warns if a default of `troupe app run` will keep a change from working. Each warning names the flag that helps.
 
-func (f rollouts) warnOfDefaults(command *cobra.Command, id string, change PlannedService) {
+func warnOfDefaults(command *cobra.Command, f apps.Rollouts, id string, change apps.PlannedService) {
 	ctx := command.Context()
 	agents := func() preflight.Agents { return preflight.ListAgents(ctx, f.Service) }
 	var warnings []string
-	if reason, cpus := f.blockedUpdate(ctx, id, change, agents); reason != "" {
+	if reason, cpus := f.BlockedUpdate(ctx, id, change, agents); reason != "" {
 		warnings = append(warnings, "the update will wait, because "+reason+". "+adviceForBlocked(id, cpus))
 	}
 	if next := marathonapi.SpecOf(change.After); command.Flags().Changed("domain") && servesAssignedPort(next) {
@@ -44,7 +45,7 @@ func adviceForBlocked(id string, cpus float64) string {
 	const usual = 0.1
 	switch cpus = math.Floor(cpus*100+0.05) / 100; {
 	case cpus < 0:
-		return stopFirstAdvice
+		return apps.StopFirstAdvice
 	case cpus == 0:
 		return fmt.Sprintf("Only CPUs are lacking, and none are free. Run `%s`, repeat this command with --cpus=%v, and start the app again",
 			text.ShellLine("troupe", "app", "stop", "--force", id), usual)

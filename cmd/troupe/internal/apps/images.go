@@ -2,10 +2,8 @@ package apps
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 
@@ -13,7 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -22,122 +20,9 @@ import (
 
 // This file implements --pull. An agent asks the registry for the digests, and Marathon deploys those that an app lacks.
 
-// ErrNotPinned means that Marathon doesn't know the digests of running images.
-var ErrNotPinned = errors.New("marathon doesn't record the digests of images; start it with --pin_images")
-
-// CurrentImages returns the images to which the tags in the definition of an app or pod refer now, as NAME@DIGEST.
-func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, service Definition) (images []string, err error) {
-	tags := service.tags()
-	if len(tags) == 0 || service.neverPulls() {
-		return nil, nil
-	}
-	var hosts []string // They have the app's credentials.
-	if !service.Pod {
-		app, err := d.App(ctx, service.ID, marathonapi.EmbedImages)
-		if err != nil && !cli.IsNotFound(err) {
-			return nil, err
-		} else if err == nil && app.Images == nil {
-			return nil, ErrNotPinned
-		}
-		for _, task := range app.Tasks {
-			hosts = append(hosts, task.SlaveID)
-		}
-	}
-	for _, tag := range tags {
-		image, err := d.nextImage(ctx, agents, service.ID, tag, hosts)
-		if err != nil {
-			return nil, err
-		}
-		images = append(images, image)
-	}
-	return images, nil
-}
-
-// FirstImage returns the image, as NAME@DIGEST, for Compose services that all name the same new tag. It prefers the image in the registry
-// to one that an agent has stored. The result is empty if the tasks have to resolve the tag themselves.
-func (d Declared) FirstImage(ctx context.Context, agents preflight.Agents, services []Definition) string {
-	id, tag := services[0].ID, services[0].tags()[0]
-	stored, isStored := agents.StoredImage(ctx, tag, appid.Parent(id))
-	switch {
-	case isStored && stored.Digest == "" && !isLatest(tag): // A local build must not give way to an image of the registry.
-		return ""
-	case !isStored || !slices.ContainsFunc(services, Definition.neverPulls):
-		if image, err := d.nextImage(ctx, agents, id, tag, nil); err == nil {
-			return image
-		}
-	}
-	// The launch may have credentials that the lookup lacks.
-	pullsItself := func(s Definition) bool {
-		docker := s.spec().Container.Docker
-		return docker.PullConfig != nil || docker.ForcePullImage
-	}
-	if stored.Digest == "" || slices.ContainsFunc(services, pullsItself) {
-		return ""
-	}
-	return tag + "@" + stored.Digest
-}
-
-func isLatest(tag string) bool {
-	_, version, _ := strings.Cut(path.Base(tag), ":")
-	return version == "" || version == "latest"
-}
-
-// ProjectImages contains the images that new services of a Compose project get.
-type ProjectImages struct {
-	// Images are the pulled ones, as NAME@DIGEST; nil if Marathon doesn't record digests.
-	Images []string
-	// Built contains the results of builds, by their names in the Compose file without the tag latest.
-	Built map[string]string
-}
-
-// ProjectImages returns the images of the project with this group.
-func (d Declared) ProjectImages(ctx context.Context, group string) (found ProjectImages, err error) {
-	err = d.Get(ctx, "/v2/apps?"+url.Values{"project": {group}, "id": {group}}.Encode(), &found) // The id limits the original Marathon's list.
-	return found, err
-}
-
-func (s Definition) spec() marathonapi.Spec { return marathonapi.SpecOf(s.Fields) }
-
-func (s Definition) tags() []string { return s.spec().Tags() }
-
-func (s Definition) neverPulls() bool { return s.spec().Labels[pb.PullPolicyLabel] == "never" }
-
-func (s Definition) isComposeService() bool { return isComposeService(s.spec()) }
-
-func isComposeService(spec marathonapi.Spec) bool {
-	_, has := spec.Labels[pb.ComposeLabel]
-	return has
-}
-
-// ImagesFor returns the images, as NAME@DIGEST, that a service gets from a request with the given ones. A Compose service also
-// gets those that were looked up for other services, whatever its pull policy is.
-func ImagesFor(service Definition, images []string) (own []string) {
-	if service.neverPulls() && !service.isComposeService() {
-		return nil
-	}
-	for _, tag := range service.tags() {
-		if image := document.ImageWithTag(images, tag); image != "" {
-			own = append(own, image)
-		}
-	}
-	return own
-}
-
-// WithImages returns a Declared whose plans and changes give apps these images, as NAME@DIGEST.
-func (d Declared) WithImages(images []string) Declared {
-	d.images = images
-	return d
-}
-
-// ImagesOf returns the known images of an app's latest definition, as NAME@DIGEST.
-func (d Declared) ImagesOf(ctx context.Context, id string) ([]string, error) {
-	app, err := d.App(ctx, id, marathonapi.EmbedImages)
-	return app.Images, err
-}
-
 // pulledApp is an app with its known images.
 type pulledApp struct {
-	Definition
+	apps.Definition
 	shown  marathonapi.App
 	images []string
 	// requested is false for the other services in the Compose project of a requested one.
@@ -150,7 +35,7 @@ type pulledApp struct {
 func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGroup bool) (all []pulledApp, err error) {
 	read := func(id string) (pulledApp, error) {
 		app, err := client.App(ctx, id, marathonapi.EmbedImages, marathonapi.EmbedRollout)
-		one := pulledApp{Definition: Definition{ID: app.ID}, shown: app, images: app.Images, requested: isGroup}
+		one := pulledApp{Definition: apps.Definition{ID: app.ID}, shown: app, images: app.Images, requested: isGroup}
 		if err != nil {
 			return one, err
 		}
@@ -163,7 +48,7 @@ func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGro
 	if !isGroup {
 		one, err := read(id)
 		one.requested = true
-		if all, id, group = append(all, one), one.ID, appid.Parent(one.ID); err != nil || !one.isComposeService() {
+		if all, id, group = append(all, one), one.ID, appid.Parent(one.ID); err != nil || !one.IsComposeService() {
 			return all, err
 		}
 	}
@@ -176,7 +61,7 @@ func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGro
 		if err != nil {
 			return nil, err
 		}
-		if isGroup || one.isComposeService() {
+		if isGroup || one.IsComposeService() {
 			all = append(all, one)
 		}
 	}
@@ -184,42 +69,42 @@ func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGro
 }
 
 // pullAndRestart asks the registries for the tags of an app or a group, and deploys the new images.
-func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGroup bool) error {
-	all, err := pulledApps(command.Context(), p.api, id, isGroup)
+func pullAndRestart(command *cobra.Command, p apps.Marathon, id string, isGroup bool) error {
+	all, err := pulledApps(command.Context(), p.API, id, isGroup)
 	if err != nil {
 		return err
 	}
-	request, err := p.pullRequest(command, all, isGroup)
+	request, err := pullRequest(command, p, all, isGroup)
 	if err != nil || request.Definitions == nil {
 		return err
 	}
-	return p.awaiting().runAndReport(command, request)
+	return runAndReport(command, p.Awaiting(), request)
 }
 
 // pullRequest returns the request that gives apps the current images of the requested apps. Its field Definitions is nil if nothing
 // changes. All services of a Compose project get the images in one deployment, so that their release steps run once, and with the new
 // image. An app whose earlier update is incomplete counts as changed. Otherwise, a repeated command would succeed while the former image
 // runs.
-func (p marathonAddress) pullRequest(command *cobra.Command, all []pulledApp, isGroup bool) (request Request, err error) {
-	ctx, way := command.Context(), p.awaiting()
+func pullRequest(command *cobra.Command, p apps.Marathon, all []pulledApp, isGroup bool) (request apps.Request, err error) {
+	ctx, way := command.Context(), p.Awaiting()
 	var images []string
 	agents := preflight.ListAgents(ctx, p.Service)
 	for _, app := range all {
-		if app.requested && ImagesFor(app.Definition, images) == nil {
-			found, err := Declared{rollouts: way}.CurrentImages(ctx, agents, app.Definition)
+		if app.requested && apps.ImagesFor(app.Definition, images) == nil {
+			found, err := apps.Declared{Rollouts: way}.CurrentImages(ctx, agents, app.Definition)
 			if err != nil {
 				return request, err
 			}
 			images = append(images, found...)
 		}
 	}
-	started, err := instancesToStart(ctx, p.api, all, isGroup)
+	started, err := instancesToStart(ctx, p.API, all, isGroup)
 	if err != nil {
 		return request, err
 	}
 	var changes, others []map[string]any
 	for _, app := range all {
-		own, change := ImagesFor(app.Definition, images), map[string]any{"id": app.ID}
+		own, change := apps.ImagesFor(app.Definition, images), map[string]any{"id": app.ID}
 		if started[app.ID] > 0 {
 			change["instances"] = started[app.ID]
 		}
@@ -235,16 +120,16 @@ func (p marathonAddress) pullRequest(command *cobra.Command, all []pulledApp, is
 		} else {
 			others = append(others, change)
 		}
-		if app.requested && !*p.quiet {
-			fmt.Fprintf(command.OutOrStdout(), "%s: no new image%s\n", cli.Printable(app.ID), cli.Printable(adviceForBuilt(ctx, p.api, app.Definition)))
+		if app.requested && !*p.Quiet {
+			fmt.Fprintf(command.OutOrStdout(), "%s: no new image%s\n", cli.Printable(app.ID), cli.Printable(adviceForBuilt(ctx, p.API, app.Definition)))
 		}
 	}
 	for _, change := range changes {
-		if err := way.confirmEffects(command, change, images...); err != nil {
+		if err := confirmEffects(command, way, change, images...); err != nil {
 			return request, err
 		}
 	}
-	request = Request{Kind: "update", Parameters: url.Values{"image": images}}
+	request = apps.Request{Kind: "update", Parameters: url.Values{"image": images}}
 	switch {
 	case len(changes) == 1 && len(started) == 0: // A restart also completes an interrupted update.
 		request.Kind, request.Apps, request.Definitions = "restart", []string{fmt.Sprint(changes[0]["id"])}, []map[string]any{}
@@ -275,11 +160,11 @@ func instancesToStart(ctx context.Context, client marathonapi.Client, all []pull
 			if instances[needed.ID] > 0 || !needed.IsStoppedService() || needed.HasNoReplicas() && needed.ID != app.ID {
 				continue
 			}
-			found, err := readVersions(ctx, client, needed.ID)
+			found, err := apps.ReadVersions(ctx, client, needed.ID)
 			if err != nil {
 				return nil, err
 			}
-			if last := found.history.LastInstances(); last > 0 {
+			if last := found.History.LastInstances(); last > 0 {
 				instances[needed.ID] = int(last)
 			}
 		}
@@ -323,7 +208,7 @@ func dependenciesFirst(all []marathonapi.App) (sorted []marathonapi.App) {
 		}
 		seen[app.ID] = true
 		for _, other := range all {
-			if slices.ContainsFunc(app.Dependencies, func(id string) bool { return within(other.ID, id) }) {
+			if slices.ContainsFunc(app.Dependencies, func(id string) bool { return apps.Within(other.ID, id) }) {
 				add(other)
 			}
 		}

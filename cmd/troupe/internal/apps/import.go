@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
@@ -38,7 +41,7 @@ apps, are not changed.`,
 		if *step == 0 {
 			return cli.UsageError{Err: errors.New("flag --step: must be greater than zero")}
 		}
-		i := importer{from: marathonAt(args[0]).api, to: here, out: command.OutOrStdout(), step: int(*step)}
+		i := importer{from: apps.MarathonAt(args[0]).API, to: here, out: command.OutOrStdout(), step: int(*step)}
 		return i.run(command.Context(), args[1:], *apply || *move, *move)
 	}
 	return command
@@ -52,24 +55,24 @@ type importer struct {
 }
 
 func (i importer) run(ctx context.Context, only []string, apply, move bool) error {
-	there, err := readServices(ctx, i.from)
+	there, err := apps.ReadServices(ctx, i.from)
 	if err != nil {
 		return err
 	}
-	here, err := readServices(ctx, i.to)
+	here, err := apps.ReadServices(ctx, i.to)
 	if err != nil {
 		return err
 	}
-	there = there.within(only)
-	if len(there.all) == 0 {
+	there = there.Within(only)
+	if len(there.Definitions) == 0 {
 		return fmt.Errorf("no such apps at %s", i.from.Name())
 	}
 	differ, failed := 0, 0
-	for _, old := range there.all {
-		present := here.find(old)
-		difference := old.differenceTo(present)
+	for _, old := range there.Definitions {
+		present := here.Find(old)
+		difference := old.DifferenceTo(present)
 		fmt.Fprintf(i.out, "%s: %s\n", cli.Printable(old.ID), difference)
-		if difference != theSame {
+		if difference != apps.TheSame {
 			differ++
 		}
 		if !apply {
@@ -84,13 +87,13 @@ func (i importer) run(ctx context.Context, only []string, apply, move bool) erro
 		}
 	}
 	if apply {
-		err = i.takeGroups(ctx, there.groups)
+		err = i.takeGroups(ctx, there.Groups)
 	}
 	switch {
 	case err != nil:
 		return err
 	case failed > 0:
-		return fmt.Errorf("import of %d of %d failed", failed, len(there.all))
+		return fmt.Errorf("import of %d of %d failed", failed, len(there.Definitions))
 	case !apply && differ > 0:
 		fmt.Fprintln(i.out, "Nothing was changed. Use --apply to import the differences, or --move to also stop the instances at the other Marathon.")
 	}
@@ -98,31 +101,31 @@ func (i importer) run(ctx context.Context, only []string, apply, move bool) erro
 }
 
 // take imports one service, and moves its instances if requested.
-func (i importer) take(ctx context.Context, old, present *Definition, difference string, move bool) error {
-	instances := old.instances()
+func (i importer) take(ctx context.Context, old, present *apps.Definition, difference string, move bool) error {
+	instances := old.Instances()
 	switch {
 	case present != nil:
-		instances = present.instances()
+		instances = present.Instances()
 	case move:
 		instances = 0
 	}
-	if difference != theSame {
-		if err := putDefinition(ctx, i.to, old.with(instances), present == nil); err != nil {
+	if difference != apps.TheSame {
+		if err := putDefinition(ctx, i.to, old.With(instances), present == nil); err != nil {
 			return err
 		}
 	}
 	if !move {
 		return nil
 	}
-	for left := old.instances(); left > 0 && ctx.Err() == nil; {
+	for left := old.Instances(); left > 0 && ctx.Err() == nil; {
 		n := min(i.step, left)
 		instances, left = instances+n, left-n
-		if err := putDefinition(ctx, i.to, old.scaled(instances), false); err != nil {
+		if err := putDefinition(ctx, i.to, old.Scaled(instances), false); err != nil {
 			return err
 		}
 		// If the command is interrupted here, these instances would otherwise run twice.
 		finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-		err := putDefinition(finish, i.from, old.scaled(left), false)
+		err := putDefinition(finish, i.from, old.Scaled(left), false)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("%d instances were started here, and as many must still be stopped there: %w", n, err)
@@ -133,7 +136,7 @@ func (i importer) take(ctx context.Context, old, present *Definition, difference
 }
 
 // takeGroups imports the dependencies of groups. It runs last, because they refer to apps.
-func (i importer) takeGroups(ctx context.Context, groups []serviceGroup) error {
+func (i importer) takeGroups(ctx context.Context, groups []apps.ServiceGroup) error {
 	for _, group := range groups {
 		if len(group.Dependencies) == 0 {
 			continue
@@ -144,4 +147,24 @@ func (i importer) takeGroups(ctx context.Context, groups []serviceGroup) error {
 		}
 	}
 	return nil
+}
+
+// putDefinition changes or creates a service, and waits until its deployment is complete.
+func putDefinition(ctx context.Context, client marathonapi.Client, s *apps.Definition, create bool) error {
+	method, path := "PUT", s.Path()
+	if create && s.Pod {
+		method, path = "POST", "/v2/pods"
+	}
+	if err := client.Call(ctx, method, path+"?minRunningTime="+marathonapi.MinRunningTime, s.Fields, nil); err != nil {
+		return err
+	}
+	for {
+		deployments, err := client.Deployments(ctx)
+		if err != nil || !slices.ContainsFunc(deployments, func(d marathonapi.Deployment) bool { return d.Affects(s.ID) }) {
+			return err
+		}
+		if !sleep.For(ctx, marathonapi.PollInterval) {
+			return fmt.Errorf("the deployment of %s continues without this command: %w", s.ID, context.Cause(ctx))
+		}
+	}
 }

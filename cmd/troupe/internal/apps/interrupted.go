@@ -6,21 +6,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // A change with --force ends the deployment in progress. Its other apps can then have new definitions and old instances.
 
-const interruptedUpdate = "its update was interrupted, so instances of an earlier version still run"
-
-func resumeAdvice(id string) string {
-	return "To complete it, apply its file again, or run: troupe app restart " + cli.Printable(id)
-}
-
 // watchInterruptions is called before a change. The result warns of the updates that were interrupted since.
-func (p marathonAddress) watchInterruptions(command *cobra.Command) (warn func()) {
-	if !*p.force {
+func watchInterruptions(command *cobra.Command, p apps.Marathon) (warn func()) {
+	if !*p.Force {
 		return func() {}
 	}
 	ctx := command.Context()
@@ -29,7 +24,7 @@ func (p marathonAddress) watchInterruptions(command *cobra.Command) (warn func()
 		for _, d := range before {
 			for _, id := range d.AffectedApps {
 				if app, err := p.App(ctx, id); err == nil && app.IsInterrupted() {
-					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. %s\n", cli.Printable(id), interruptedUpdate, resumeAdvice(id))
+					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. %s\n", cli.Printable(id), apps.InterruptedUpdate, apps.ResumeAdvice(id))
 				}
 			}
 		}
@@ -38,8 +33,8 @@ func (p marathonAddress) watchInterruptions(command *cobra.Command) (warn func()
 
 // watchReversals is called before an app is deleted. The result warns of the other apps in its deployment that have lost their new
 // definitions since, because they were still waiting for a release, canaries or a dependency.
-func (p marathonAddress) watchReversals(command *cobra.Command, id string) (warn func()) {
-	if !*p.force {
+func watchReversals(command *cobra.Command, p apps.Marathon, id string) (warn func()) {
+	if !*p.Force {
 		return func() {}
 	}
 	ctx, id := command.Context(), appid.Absolute(id)

@@ -16,10 +16,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -42,11 +42,11 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 		Args: cli.Arguments(1, 2, "an app id"),
 	})
 	set := flags.On(command.Flags())
-	way := clientOf(marathon.DefineAddress(set)) // --credential is the cluster's.
-	logs := tasks.DefineLogs(command)
+	way := apps.ClientOf(apps.MarathonService.DefineAddress(set)) // --credential is the cluster's.
+	logs := taskoutput.DefineLogs(command)
 	isGroup := command.Flags().Bool("group", false, "print the output of all apps of the group with this ID")
 	way.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		app := instanceLogs{way: way, leader: leader, id: args[0], isGroup: *isGroup, logs: logs, options: logsearch.Of(command)}
+		app := instanceLogs{way: way, leader: leader, id: args[0], isGroup: *isGroup, logs: logs, options: taskoutput.Of(command)}
 		switch {
 		case len(args) == 2 && *isGroup:
 			return cli.UsageError{Err: errors.New("--group and a task can't be used together")}
@@ -70,18 +70,18 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 		}
 		return app.options.Search(command.Context(), leader, tasklogs.Query{App: app.id}, current)
 	})
-	command.ValidArgsFunction = way.complete
+	command.ValidArgsFunction = way.Complete
 	return command
 }
 
 // instanceLogs prints the logs of all instances of an app.
 type instanceLogs struct {
-	way     marathonAddress
+	way     apps.Marathon
 	leader  cli.Endpoint
 	id      string
 	isGroup bool
-	logs    *tasks.Logs
-	options logsearch.Options
+	logs    *taskoutput.Logs
+	options taskoutput.Options
 }
 
 // logSource is a task with readable output.
@@ -96,7 +96,7 @@ type logSource struct {
 // find returns the apps and their tasks with readable output: those that run and, if one is missing, the last one that
 // ended.
 func (l instanceLogs) find(ctx context.Context) (apps []marathonapi.App, sources []logSource, err error) {
-	if apps, err = readMembers(ctx, l.way.api, l.id, l.isGroup); err != nil {
+	if apps, err = readMembers(ctx, l.way.API, l.id, l.isGroup); err != nil {
 		return nil, nil, err
 	}
 	for _, app := range apps {
@@ -128,7 +128,7 @@ func (l instanceLogs) labelOf(app marathonapi.App, task string) string {
 }
 
 func (l instanceLogs) print(ctx context.Context) error {
-	apps, sources, err := l.find(ctx)
+	found, sources, err := l.find(ctx)
 	if cli.IsNotFound(err) {
 		return fmt.Errorf("%w; for the output of deleted apps, add --since=1d", err)
 	} else if err != nil {
@@ -137,7 +137,7 @@ func (l instanceLogs) print(ctx context.Context) error {
 	var unread error // An instance that can't be read must not prevent the output of the others.
 	var absent error // the hosts that may have the output of an app that waits
 	printed := len(sources) > 0
-	for _, app := range apps {
+	for _, app := range found {
 		if len(app.Tasks) == 0 && (app.Instances == 0 || app.LastTaskFailure.TaskID == "") {
 			exist, err := l.options.PrintLast(ctx, l.leader, app.ID, l.isGroup, l.logs.Print)
 			if printed = printed || exist; exist || app.Instances == 0 {
@@ -160,11 +160,11 @@ func (l instanceLogs) print(ctx context.Context) error {
 	if printed || unread != nil {
 		return unread
 	}
-	waits, err := readWaits(ctx, l.way.api)
+	waits, err := apps.ReadWaits(ctx, l.way.API)
 	if err != nil {
 		return err
 	}
-	for _, app := range apps {
+	for _, app := range found {
 		if app.Instances == 0 {
 			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
 			continue
@@ -209,16 +209,4 @@ func (l instanceLogs) follow(ctx context.Context, command *cobra.Command) error 
 			return nil
 		}
 	}
-}
-
-// shownLines is how many lines of the error output of a failed task are printed.
-const shownLines = 5
-
-// lastOutput returns the end of a task's error output; nil if it can't be read.
-func lastOutput(ctx context.Context, client marathonapi.Client, task string) []string {
-	leader, err := client.Leader(ctx)
-	if err != nil {
-		return nil
-	}
-	return tasks.LastWords(ctx, leader, "", task, shownLines)
 }

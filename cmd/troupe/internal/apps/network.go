@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -53,7 +54,7 @@ func sharedEntry(app map[string]any) map[string]any {
 }
 
 // apply sets the app's network. An app that is already on the network "troupe" keeps its other labels.
-func (f networkFlags) apply(ctx context.Context, app map[string]any, marathon marathonAddress) error {
+func (f networkFlags) apply(ctx context.Context, app map[string]any, marathon apps.Marathon) error {
 	switch joins := *f.name == routing.Name || *f.name == "" && f.changesLabels(); {
 	case !slices.Contains([]string{"", routing.Name, "bridge", "host"}, *f.name):
 		return cli.UsageError{Err: fmt.Errorf("flag --network: expected %s, bridge or host, got %q", routing.Name, *f.name)}
@@ -82,12 +83,12 @@ func (f networkFlags) apply(ctx context.Context, app map[string]any, marathon ma
 }
 
 // defaultNetwork returns the network for a new app with an image.
-func defaultNetwork(command *cobra.Command, marathon marathonAddress) []any {
+func defaultNetwork(command *cobra.Command, marathon apps.Marathon) []any {
 	err := preflight.CheckNetwork(command.Context(), marathon.Service)
 	if err == nil {
 		return sharedNetwork()
 	}
-	if !*marathon.quiet {
+	if !*marathon.Quiet {
 		fmt.Fprintf(command.ErrOrStderr(), "note: the app uses the bridge, where other apps can't reach it by name; %v\n", err)
 	}
 	return bridgeNetwork()

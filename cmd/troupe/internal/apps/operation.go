@@ -1,306 +1,36 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"maps"
 	"net/url"
 	"os"
 	"slices"
-	"strings"
-	"time"
-
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file asks Marathon for an operation, and watches it. Marathon completes it without the command.
-
-// Request is the body of POST /v2/operations.
-type Request struct {
-	Kind        string           `json:"kind"`
-	Definitions []map[string]any `json:"definitions,omitempty"`
-	Remove      []string         `json:"remove,omitempty"`
-	Apps        []string         `json:"apps,omitempty"`
-	Group       string           `json:"group,omitempty"`
-	Version     string           `json:"version,omitempty"`
-	Profiles    []string         `json:"profiles,omitempty"`
-	// Secrets names the secrets that the command has just changed.
-	Secrets        []string  `json:"secrets,omitempty"`
-	Rollback       bool      `json:"rollback,omitempty"`
-	Together       bool      `json:"together,omitempty"`
-	TimeoutSeconds float64   `json:"timeoutSeconds,omitempty"`
-	Revision       *Revision `json:"revision,omitempty"`
-
-	// Parameters is the query of the request, such as image=NAME@DIGEST. It applies to all deployments of the operation.
-	Parameters url.Values `json:"-"`
-}
-
 // requestFor returns the request for an app, or for all apps of a group.
-func requestFor(kind, id string, isGroup bool) Request {
+func requestFor(kind, id string, isGroup bool) apps.Request {
 	if isGroup {
-		return Request{Kind: kind, Group: appid.Absolute(id), Profiles: activeProfiles()}
+		return apps.Request{Kind: kind, Group: appid.Absolute(id), Profiles: activeProfiles()}
 	}
-	return Request{Kind: kind, Apps: []string{appid.Absolute(id)}}
+	return apps.Request{Kind: kind, Apps: []string{appid.Absolute(id)}}
 }
 
 func activeProfiles() []string { return cli.SplitList(os.Getenv("COMPOSE_PROFILES")) }
-
-// Change is an operation in progress.
-type Change struct {
-	rollouts
-	out     io.Writer // for messages
-	request Request
-	op      *pb.Operation
-	// before contains the apps whose definitions the request changes, as they were before the operation, by ID.
-	before map[string]marathonapi.App
-	// sharing caches the result of sharers. It is nil before the first call.
-	sharing []marathonapi.App
-	// statuses contains the last progress of each target, by statusKey. The explanation of a timeout repeats it.
-	statuses map[string]string
-
-	// The keys of the following maps are indexes of parts.
-	announced, reported map[int]bool
-	heldSince           map[int]time.Time
-}
-
-// start sends a request, with the flags of the command.
-func (f rollouts) start(ctx context.Context, out io.Writer, request Request) (*Change, error) {
-	request.Rollback, request.TimeoutSeconds = *f.rollback, f.timeout.Seconds()
-	parameters := url.Values{"minRunningTime": {marathonapi.MinRunningTime}}
-	maps.Copy(parameters, request.Parameters)
-	if request.Parameters = parameters; *f.force {
-		parameters.Set("force", "true")
-	}
-	c := &Change{
-		rollouts: f, out: out, request: request, before: map[string]marathonapi.App{},
-		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, statuses: map[string]string{},
-	}
-	for _, id := range request.changedApps() {
-		c.before[id], _ = f.App(ctx, id) // The request reports errors.
-	}
-	if err := c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request); err != nil {
-		return nil, cmp.Or(f.Unsupported(err, "can't carry out this change"), explainConflict(ctx, f.api, err))
-	}
-	c.announce(ctx)
-	return c, nil
-}
-
-// changedApps returns the IDs of the apps whose definitions the request changes.
-func (r Request) changedApps() (ids []string) {
-	for _, definition := range r.Definitions {
-		ids = append(ids, appid.Absolute(fmt.Sprint(definition["id"])))
-	}
-	if r.Kind == "rollback" {
-		return r.Apps
-	}
-	return ids
-}
-
-// call sends a request whose response is the operation.
-func (c *Change) call(ctx context.Context, method, path string, body any) error {
-	var text json.RawMessage
-	if err := c.Call(ctx, method, path, body, &text); err != nil {
-		return err
-	}
-	op := &pb.Operation{}
-	if err := decodeMessage(text, op); err != nil {
-		return fmt.Errorf("unexpected response of %s to /v2/operations: %w", c.Name(), err)
-	}
-	c.op = op
-	return nil
-}
-
-// decodeMessage decodes a part of a response. It ignores unknown fields.
-func decodeMessage(text []byte, into proto.Message) error {
-	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, into)
-}
-
-func (c *Change) path() string { return "/v2/operations/" + url.PathEscape(c.op.Id) }
-
-func (c *Change) refresh(ctx context.Context) error {
-	err := c.call(ctx, "GET", c.path(), nil)
-	if cli.IsNotFound(err) {
-		return fmt.Errorf("the result is unknown, because Marathon no longer has the operation; run the command again: %v", err)
-	}
-	return err
-}
-
-// Follow waits until the operation has ended, and calls ended once for each part that isn't a rollback. The argument err explains why the
-// part hasn't succeeded, or is nil. With --detach, Follow doesn't wait, and also calls ended for the parts that are still open. It returns
-// the joined errors of these calls.
-func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error) error) error {
-	line := c.newStatusLine()
-	defer line.end()
-	var all []error
-	for wait := marathonapi.PollInterval / 10; ; wait = marathonapi.PollInterval {
-		c.announce(ctx)
-		isOver := *c.detach || !c.isActive()
-		for n, part := range c.op.Parts {
-			if !c.reported[n] && part.Undoes == nil && ctx.Err() == nil && (isOver || c.isSettled(n)) {
-				line.end()
-				c.reported[n], all = true, append(all, ended(part, c.errorOf(ctx, n)))
-			}
-		}
-		if isOver && ctx.Err() == nil {
-			return errors.Join(all...)
-		}
-		line.update(ctx)
-		var err error
-		if sleep.For(ctx, wait) {
-			err = c.refresh(ctx)
-		}
-		if err = cmp.Or(c.interruption(ctx), err); err != nil {
-			return errors.Join(append(all, err)...)
-		}
-	}
-}
-
-// isActive reports whether the command should keep waiting, because some part can still make progress. A part that Marathon holds counts
-// only until the command's timeout.
-func (c *Change) isActive() bool {
-	for n, part := range c.op.Parts {
-		switch {
-		case part.State == pb.Part_WAITING && slices.ContainsFunc(part.After, func(earlier int32) bool { return operation.IsOpen(c.op.Parts[earlier]) }):
-		case !operation.IsOpen(part), part.State == pb.Part_DEPLOYING && (part.Hold != nil || part.Failure != nil):
-		case part.Hold == nil:
-			return true
-		default:
-			c.heldSince[n] = cmp.Or(c.heldSince[n], time.Now())
-			if *c.timeout == 0 || time.Since(c.heldSince[n]) < *c.timeout {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// isSettled reports whether a part and its rollback have ended.
-func (c *Change) isSettled(n int) bool {
-	rollback := c.rollbackOf(n)
-	return !operation.IsOpen(c.op.Parts[n]) && (rollback == nil || !operation.IsOpen(rollback))
-}
-
-func (c *Change) rollbackOf(n int) *pb.Part {
-	for _, part := range c.op.Parts[n+1:] {
-		if part.Undoes != nil && int(part.GetUndoes()) == n {
-			return part
-		}
-	}
-	return nil
-}
-
-// announce prints the notes and warnings for the parts that have begun since its last call.
-func (c *Change) announce(ctx context.Context) {
-	for n, part := range c.op.Parts {
-		if c.announced[n] || !hasBegun(part) {
-			continue
-		}
-		if c.announced[n] = true; part.ReplacedFailing && c.request.Kind != "apply" {
-			fmt.Fprintf(c.out, "%s: replacing the deployment in progress, because its new instances fail\n", cli.Printable(part.Targets[0].Id))
-		}
-		for _, t := range part.Targets {
-			reportOpened(ctx, c.api, c.out, c.before[t.Id])
-			if isPredecessor(part, t) {
-				fmt.Fprintf(c.out, "app %s: stopping before its successor starts\n", t.Id)
-			}
-		}
-	}
-}
-
-func hasBegun(part *pb.Part) bool {
-	return part.State != pb.Part_WAITING && part.State != pb.Part_REFUSED && part.State != pb.Part_SKIPPED
-}
-
-// isPredecessor reports whether a part removes the app t so that another app can take over its volume, port or domain.
-func isPredecessor(part *pb.Part, t *pb.Target) bool {
-	first := part.Targets[0]
-	return t.Goal == pb.Target_REMOVED && part.Undoes == nil && first.Goal != pb.Target_REMOVED && first.RestoredVersion == ""
-}
-
-// interruption returns the error for a command that the user has interrupted; otherwise nil. The error describes what continues, and how to
-// undo it.
-func (c *Change) interruption(ctx context.Context) error {
-	if ctx.Err() == nil {
-		return nil
-	}
-	var advice string
-	for _, part := range c.op.Parts {
-		for _, t := range part.Targets {
-			if advice == "" && operation.IsOpen(part) && t.Goal != pb.Target_NONE && t.Goal != pb.Target_REMOVED && !t.Pod {
-				advice = "; run `troupe app cancel " + cli.Printable(t.Id) + "` to cancel it and roll back"
-			}
-		}
-	}
-	// `troupe app cancel` doesn't help in these cases: it would start only one app of a group, and keep the new values of secrets.
-	switch {
-	case c.request.Kind == "stop" && c.request.Group != "":
-		advice = "; `troupe app start --group " + cli.Printable(c.request.Group) + "` undoes it when it is complete"
-	case c.request.Secrets != nil && c.request.Revision == nil:
-		advice = ""
-	}
-	if c.request.Rollback {
-		advice = "; Marathon rolls back if new instances fail" + advice
-	}
-	return fmt.Errorf("%s%s: %w", c.continuation(), advice, context.Cause(ctx))
-}
-
-// continuation describes what happens after the command has stopped waiting.
-func (c *Change) continuation() string {
-	if waiting := c.waiting(); waiting != nil {
-		return "the deployment continues, and then Marathon changes " + listOf(waiting)
-	}
-	return "the deployment continues"
-}
-
-// waiting returns the apps whose changes haven't begun.
-func (c *Change) waiting() (ids []string) {
-	for _, part := range c.op.Parts {
-		for _, t := range part.Targets {
-			if part.State == pb.Part_WAITING && t.Goal != pb.Target_NONE {
-				ids = append(ids, t.Id)
-			}
-		}
-	}
-	return ids
-}
-
-// listOf names the first few apps.
-func listOf(ids []string) string {
-	const shown = 5
-	list := cli.Printable(strings.Join(ids[:min(len(ids), shown)], ", "))
-	if len(ids) > shown {
-		list += fmt.Sprintf(" and %d more", len(ids)-shown)
-	}
-	return list
-}
-
-// notes returns the IDs of the apps with a note of this kind.
-func (c *Change) notes(kind pb.Note_Kind) (ids []string) {
-	for _, note := range c.op.Notes {
-		if note.Kind == kind {
-			ids = append(ids, note.AppId)
-		}
-	}
-	return ids
-}
 
 // cancelOperations cancels the operations in progress that contain an app. It reports whether there were any.
 func cancelOperations(ctx context.Context, client marathonapi.Client, id string) (canceled bool, err error) {
 	var text json.RawMessage
 	found := &pb.OperationsFound{}
-	if err := client.Get(ctx, "/v2/operations", &text); err != nil || decodeMessage(text, found) != nil {
+	if err := client.Get(ctx, "/v2/operations", &text); err != nil || apps.DecodeMessage(text, found) != nil {
 		return false, nil // The original Marathon has none.
 	}
 	for _, op := range found.Operations {

@@ -20,7 +20,9 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	chronospb "github.com/troupe-project/troupe/messages/chronos"
@@ -57,8 +59,8 @@ func noRevisions(group string) error {
 	return cli.NotFound(fmt.Errorf("%s has no revisions; `troupe apply` of a Compose file creates them once all servers are upgraded", cli.Printable(group)))
 }
 
-func (p marathonAddress) listRevisions(ctx context.Context, log io.Writer, group string) (listed cli.Listed, err error) {
-	found, err := readRevisions(ctx, p.api, group, "")
+func listRevisions(ctx context.Context, p apps.Marathon, log io.Writer, group string) (listed cli.Listed, err error) {
+	found, err := apps.ReadRevisions(ctx, p.API, group, "")
 	if err != nil || len(found.Revisions) == 0 {
 		return listed, cmp.Or(err, noRevisions(group))
 	}
@@ -67,7 +69,7 @@ func (p marathonAddress) listRevisions(ctx context.Context, log io.Writer, group
 	for i, r := range found.Revisions {
 		shown := showRevision(r)
 		if i == current {
-			others, err := p.changedSince(ctx, group, r)
+			others, err := changedSince(ctx, p, group, r)
 			if err != nil {
 				fmt.Fprintf(log, "warning: failed to compare the jobs and secrets with revision %d: %v\n", r.Number, err)
 			}
@@ -120,8 +122,8 @@ func printRevisions(out io.Writer, all []shownRevision) error {
 }
 
 // changedSince names the jobs and secrets that differ from a revision.
-func (p marathonAddress) changedSince(ctx context.Context, group string, r *pb.Revision) ([]string, error) {
-	stored, err := p.listSecrets(ctx)
+func changedSince(ctx context.Context, p apps.Marathon, group string, r *pb.Revision) ([]string, error) {
+	stored, err := listSecrets(ctx, p)
 	names := prefixed("secret ", laterSecrets(stored, group, r))
 	if len(r.Jobs) == 0 {
 		return names, err
@@ -130,7 +132,7 @@ func (p marathonAddress) changedSince(ctx context.Context, group string, r *pb.R
 	return append(prefixed("job ", found.Modified), names...), errors.Join(err, other)
 }
 
-func (p marathonAddress) listSecrets(ctx context.Context) (*local.SecretList, error) {
+func listSecrets(ctx context.Context, p apps.Marathon) (*local.SecretList, error) {
 	stored := &local.SecretList{}
 	leader, err := p.Leader(ctx)
 	if err == nil {
@@ -142,7 +144,7 @@ func (p marathonAddress) listSecrets(ctx context.Context) (*local.SecretList, er
 // laterSecrets returns the secrets of a group whose values were replaced after a revision.
 func laterSecrets(stored *local.SecretList, group string, r *pb.Revision) (names []string) {
 	for _, one := range stored.Secrets {
-		isLater := time.UnixMilli(int64(one.Changed*1000)).UTC().Format(VersionFormat) > r.StartedAt
+		isLater := time.UnixMilli(int64(one.Changed*1000)).UTC().Format(apps.VersionFormat) > r.StartedAt
 		if holders := one.Revisions.GetHolders(); holders != nil {
 			isLater = slices.Max(holders) > r.Key
 		}
@@ -165,20 +167,20 @@ type projectRollback struct {
 }
 
 // rollBackProject applies an earlier revision as a new one; 0 means the former one.
-func (f rollouts) rollBackProject(command *cobra.Command, group string, number int, prune, yes bool) error {
+func rollBackProject(command *cobra.Command, f apps.Rollouts, group string, number int, prune, yes bool) error {
 	ctx, out, chronos := command.Context(), command.OutOrStdout(), jobs.Of(f.Cluster)
-	found, err := readRevisions(ctx, f.api, group, fmt.Sprintf("?newKey=true&rollback=%d&force=%t", number, *f.force))
+	found, err := apps.ReadRevisions(ctx, f.API, group, fmt.Sprintf("?newKey=true&rollback=%d&force=%t", number, *f.Force))
 	if err != nil || found.Key == "" {
 		return cmp.Or(err, noRevisions(group))
 	}
 	plan, target := projectRollback{RollbackPlan: found.Rollback, group: group, prune: prune}, found.Rollback.GetRevision()
-	if plan.secrets, err = f.listSecrets(ctx); err == nil {
-		err = plan.prepareJobs(ctx, chronos, found, *f.force)
+	if plan.secrets, err = listSecrets(ctx, f.Marathon); err == nil {
+		err = plan.prepareJobs(ctx, chronos, found, *f.Force)
 	}
-	if err = cmp.Or(err, f.checkSecrets(ctx, plan)); err != nil {
+	if err = cmp.Or(err, checkSecrets(ctx, f, plan)); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	if *f.quiet {
+	if *f.Quiet {
 		out = io.Discard
 	}
 	effects, hasDecided := plan.print(out), command.Flags().Changed("prune")
@@ -191,7 +193,7 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 			return err
 		}
 	}
-	started, verbs := &Revision{Group: group, Key: found.Key, Jobs: target.Jobs, Restores: target.Number}, map[string]string{}
+	started, verbs := &apps.Revision{Group: group, Key: found.Key, Jobs: target.Jobs, Restores: target.Number}, map[string]string{}
 	started.Skipped = slices.Collect(maps.Keys(plan.jobs.GetSkipped()))
 	for _, job := range plan.jobs.GetChanges() {
 		started.ChangedJobs, verbs[job.After.GetName()] = append(started.ChangedJobs, job.After.GetName()), "restored"
@@ -208,8 +210,8 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 			}
 		}
 	}
-	defer f.watchInterruptions(command)()
-	if err = f.runAndReport(command, Request{Kind: "apply", Remove: started.AwaitedRemovals, Revision: started}); command.Context().Err() != nil {
+	defer watchInterruptions(command, f.Marathon)()
+	if err = runAndReport(command, f, apps.Request{Kind: "apply", Remove: started.AwaitedRemovals, Revision: started}); command.Context().Err() != nil {
 		return err
 	}
 	_, other := f.Conclude(command.Context(), out, chronos, started, verbs, err != nil)
@@ -286,7 +288,7 @@ func (e rollbackEffects) check(hasDecided bool, forcedCommand string) error {
 func joinTitles(titles []string) string { return cli.Printable(strings.Join(titles, ", ")) }
 
 // checkSecrets returns an error if a restored definition needs a secret that was deleted.
-func (f rollouts) checkSecrets(ctx context.Context, plan projectRollback) (err error) {
+func checkSecrets(ctx context.Context, f apps.Rollouts, plan projectRollback) (err error) {
 	var needed []string
 	for _, app := range plan.Apps {
 		if app.Skipped == "" && app.After != nil {
@@ -320,7 +322,7 @@ func (plan projectRollback) print(out io.Writer) (e rollbackEffects) {
 		} else {
 			e.changed = append(e.changed, title)
 			line("~ %s", title)
-			for _, difference := range cli.Differences(settingsOf(before), settingsOf(after)) {
+			for _, difference := range diff.Differences(settingsOf(before), settingsOf(after)) {
 				line("    %s", difference)
 			}
 		}

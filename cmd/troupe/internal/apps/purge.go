@@ -21,7 +21,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
@@ -71,16 +72,16 @@ type purge struct {
 func (p purge) owns(group string) bool { return group == p.group || appid.Inside(group, p.group) }
 
 // purgeGroup deletes the apps and pods of a group, and then its items. The group can lack apps.
-func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members []*Definition, exists, yes bool) error {
+func purgeGroup(command *cobra.Command, p apps.Marathon, id string, members []*apps.Definition, exists, yes bool) error {
 	ctx, out := command.Context(), command.OutOrStdout()
-	if *p.quiet {
+	if *p.Quiet {
 		out = io.Discard
 	}
 	leader := preflight.Leader(ctx, p.Service)
 	if leader == nil {
 		return errors.New("flag --purge: found no leading master, which has the secrets and images; set --master or --context")
 	}
-	group := purge{marathon: p.api, leader: *leader, group: id, jobs: map[string]bool{}}
+	group := purge{marathon: p.API, leader: *leader, group: id, jobs: map[string]bool{}}
 	listed, err := group.list(ctx)
 	if err != nil {
 		return fmt.Errorf("nothing was deleted: %w", err)
@@ -93,7 +94,7 @@ func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members [
 	}
 	// A group also looks empty to a user who may not view it. The request makes a script with such credentials fail.
 	if !isEmpty || yes {
-		if err := p.change(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil && !cli.IsNotFound(err) {
+		if err := p.ChangeAndWait(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil && !cli.IsNotFound(err) {
 			return fmt.Errorf("%w\nThe jobs, volumes, secrets and images of %s still exist; run the command again to delete them", err, cli.Printable(id))
 		}
 	}
@@ -122,10 +123,10 @@ func (p purge) printSnapshots(ctx context.Context, out io.Writer) {
 }
 
 // confirm lists what the purge deletes, and asks the user. Without a terminal, it returns an error.
-func (p purge) confirm(ctx context.Context, out io.Writer, members []*Definition, listed []purgeItem) error {
+func (p purge) confirm(ctx context.Context, out io.Writer, members []*apps.Definition, listed []purgeItem) error {
 	lines := []string{"This permanently deletes the group " + cli.Printable(p.group) + ":"}
 	for _, one := range members {
-		volumes, err := ownVolumes(ctx, p.marathon, one.ID, one.Pod)
+		volumes, err := apps.OwnVolumesAt(ctx, p.marathon, one.ID, one.Pod)
 		if err != nil {
 			return err
 		}
@@ -326,7 +327,7 @@ func (p purge) listSecrets(ctx context.Context) (found []purgeItem, err error) {
 // listImages lists the group's repositories. Deleting a repository also deletes the repositories below it, and the earlier versions of all
 // apps that name their images. A user of any of these images in another group therefore keeps the repository.
 func (p purge) listImages(ctx context.Context) (found []purgeItem, err error) {
-	all, err := images.List(ctx, p.leader)
+	all, err := imageapi.List(ctx, p.leader)
 	repositories := map[string]bool{}
 	for _, image := range all.Images {
 		if p.owns(storedimages.Group(image.Repository)) {
@@ -335,7 +336,7 @@ func (p purge) listImages(ctx context.Context) (found []purgeItem, err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(repositories)) {
 		one := purgeItem{kind: "repository", name: name, detail: ", with all its images"}
-		one.remove = func(ctx context.Context) error { return images.DeleteUnused(ctx, p.leader, name) }
+		one.remove = func(ctx context.Context) error { return imageapi.DeleteUnused(ctx, p.leader, name) }
 		for _, image := range all.Images {
 			for _, user := range image.Users {
 				isOwn := user.Kind == storedimages.Task || user.Kind == storedimages.Job && p.jobs[user.ID] || appid.Inside(user.ID, p.group)

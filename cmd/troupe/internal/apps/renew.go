@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -30,12 +31,12 @@ after a failed order. Authorities limit the number of certificates for a domain;
 		Args: cli.Arguments(1, 1, "an app id or a domain"),
 	}
 	set := flags.On(command.Flags())
-	way := defineMarathonPlace(set)
+	way := apps.DefineMarathon(set)
 	timeout := set.Duration("timeout", 5*time.Minute, "how long to wait for the certificates; 0: no limit")
-	command.ValidArgsFunction = way.complete
+	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx := command.Context()
-		app, err := appOrDomain(ctx, way.api, args[0])
+		app, err := apps.AppOrDomain(ctx, way.API, args[0])
 		if err != nil {
 			return cli.ForScripts(err)
 		}
@@ -47,7 +48,7 @@ after a failed order. Authorities limit the number of certificates for a domain;
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		current, err := awaitRenewals(ctx, way.api, app.ID, former, *timeout)
+		current, err := awaitRenewals(ctx, way.API, app.ID, former, *timeout)
 		if err != nil {
 			return cli.ForScripts(err)
 		}

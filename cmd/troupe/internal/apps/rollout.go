@@ -6,70 +6,51 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// rollouts contains the flags of commands that replace the configuration of an app. Such a command fails if the new
-// instances do.
-type rollouts struct {
-	marathonAddress
-	detach, rollback *bool
-	timeout          *time.Duration
-}
-
-func defineRollouts(set *flags.Set) rollouts {
-	return rollouts{
-		marathonAddress: defineMarathonChange(set),
-		detach:          set.Bool("detach", false, "don't wait until the change is complete"),
-		rollback:        set.Bool("rollback", false, "if new instances fail, restore the last version that worked"),
-		timeout:         defineTimeout(set),
+func defineRollouts(set *flags.Set) apps.Rollouts {
+	return apps.Rollouts{
+		Marathon: apps.DefineMarathonChange(set),
+		Detach:   set.Bool("detach", false, "don't wait until the change is complete"),
+		Rollback: set.Bool("rollback", false, "if new instances fail, restore the last version that worked"),
+		Timeout:  apps.DefineTimeout(set),
 	}
-}
-
-const defaultTimeout = 10 * time.Minute
-
-func defineTimeout(set *flags.Set) *time.Duration {
-	return set.Duration("timeout", defaultTimeout, "how long to wait without progress; 0: no limit")
-}
-
-// awaiting returns rollouts with the default values, for a command that lacks these flags.
-func (p marathonAddress) awaiting() rollouts {
-	return rollouts{marathonAddress: p, detach: new(bool), rollback: new(bool), timeout: new(defaultTimeout)}
 }
 
 // rollOut changes an app, waits until new instances have replaced the old ones, and prints the result.
-func (f rollouts) rollOut(command *cobra.Command, id string, request Request) error {
-	defer f.watchInterruptions(command)()
-	if err := f.runAndReport(command, request); err != nil {
+func rollOut(command *cobra.Command, f apps.Rollouts, id string, request apps.Request) error {
+	defer watchInterruptions(command, f.Marathon)()
+	if err := runAndReport(command, f, request); err != nil {
 		return err
 	}
-	return f.reportDomains(command, id)
+	return reportDomains(command, f, id)
 }
 
 // changeOf returns the request that creates or changes an app. With the kind "update", the app must exist.
-func changeOf(kind, id string, fields map[string]any, images ...string) Request {
+func changeOf(kind, id string, fields map[string]any, images ...string) apps.Request {
 	fields = maps.Clone(fields)
 	fields["id"] = appid.Absolute(id)
-	return Request{Kind: kind, Definitions: []map[string]any{fields}, Parameters: url.Values{"image": images}}
+	return apps.Request{Kind: kind, Definitions: []map[string]any{fields}, Parameters: url.Values{"image": images}}
 }
 
 // runAndReport carries out an operation, and prints the state of each app that it has changed.
-func (f rollouts) runAndReport(command *cobra.Command, request Request) error {
-	c, err := f.start(command.Context(), command.ErrOrStderr(), request)
+func runAndReport(command *cobra.Command, f apps.Rollouts, request apps.Request) error {
+	c, err := f.Start(command.Context(), command.ErrOrStderr(), request)
 	if err != nil {
 		return err
 	}
-	return c.followAndReport(command)
+	return followAndReport(command, c)
 }
 
-func (c *Change) followAndReport(command *cobra.Command) error {
+func followAndReport(command *cobra.Command, c *apps.Change) error {
 	printed := map[string]bool{}
 	return c.Follow(command.Context(), func(part *pb.Part, err error) error {
 		if err != nil {
@@ -78,7 +59,7 @@ func (c *Change) followAndReport(command *cobra.Command) error {
 		c.AwaitSharers(command.Context(), part)
 		for _, t := range part.Targets {
 			if !printed[t.Id] && (t.Goal != pb.Target_NONE || t.Change == nil) {
-				printed[t.Id], err = true, errors.Join(err, c.report(command, t.Id))
+				printed[t.Id], err = true, errors.Join(err, reportState(command, c.Marathon, t.Id))
 			}
 		}
 		return err
@@ -91,19 +72,13 @@ func statusOf(part *pb.Part, err error) error {
 	if part.State == pb.Part_REFUSED {
 		return err
 	}
-	if at := slices.IndexFunc(part.Targets, func(t *pb.Target) bool { return t.Goal != pb.Target_NONE }); !hasBegun(part) && at < 0 {
+	if at := slices.IndexFunc(part.Targets, func(t *pb.Target) bool { return t.Goal != pb.Target_NONE }); !apps.HasBegun(part) && at < 0 {
 		return nil
-	} else if !hasBegun(part) {
+	} else if !apps.HasBegun(part) {
 		err = fmt.Errorf("%s: not changed, because %w", cli.Printable(part.Targets[at].Id), err)
 	}
-	if errors.Is(err, ErrHeldBack) { // The earlier part determines the status.
+	if errors.Is(err, apps.ErrHeldBack) { // The earlier part determines the status.
 		return err
 	}
 	return cli.ForScripts(err)
-}
-
-// withForce makes changes replace deployments in progress.
-func (p marathonAddress) withForce() marathonAddress {
-	p.force = new(true)
-	return p
 }

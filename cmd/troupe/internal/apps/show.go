@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/text"
@@ -20,8 +21,8 @@ import (
 func newAppShowCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{Use: "show ID", Short: "Show the instances of an app, and what it is waiting for", Args: cli.Arguments(1, 1, "an app id")})
 	set := flags.On(command.Flags())
-	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
-	command.ValidArgsFunction = way.complete
+	way, listing := apps.DefineMarathon(set), cli.DefineListing(set)
+	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
 			found, err := way.App(ctx, args[0], marathonapi.EmbedScaling, marathonapi.EmbedImages, marathonapi.EmbedNames,
@@ -29,27 +30,19 @@ func newAppShowCommand() *cobra.Command {
 			if err != nil {
 				return cli.Listed{}, err
 			}
-			app := shownApp{App: found, oneOffs: oneOffs(ctx, way.api, found.ID), ports: portsOf(ctx, way.api, found)}
-			waits, err := readWaits(ctx, way.api)
+			app := apps.ShownApp{App: found, OneOffs: oneOffs(ctx, way.API, found.ID), Ports: apps.PortsOf(ctx, way.API, found)}
+			waits, err := apps.ReadWaits(ctx, way.API)
 			if err == nil {
-				app.volumes, err = namedVolumes(ctx, way.api, found)
+				app.Volumes, err = apps.NamedVolumes(ctx, way.API, found)
 			}
-			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: func(out io.Writer) error { return app.print(out, waits) }}, err
+			table := func(out io.Writer) error { return printApp(out, app, waits) }
+			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: table}, err
 		})
 	}
 	return command
 }
 
-// shownApp is an app with the additional information that `troupe app show` and `troupe why` read.
-type shownApp struct {
-	marathonapi.App
-	volumes []marathonapi.Volume // its named volumes
-	oneOffs []string
-	ports   shownPorts
-	route   string // only for `troupe why URL`
-}
-
-func (a shownApp) print(out io.Writer, waits map[string]string) error {
+func printApp(out io.Writer, a apps.ShownApp, waits map[string]string) error {
 	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.Status(waits))
 	for _, image := range a.Images {
 		fmt.Fprintln(out, "image", cli.Printable(image))
@@ -62,28 +55,28 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	} else if failure.State != "" {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(target.Host(failure.Host)), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
-	a.printHosts(out)
-	a.printRollout(out)
-	for _, volume := range a.volumes {
+	printHosts(out, a)
+	printRollout(out, a)
+	for _, volume := range a.Volumes {
 		fmt.Fprintln(out, "volume", volume)
 	}
 	for _, problem := range a.UnusedVolumes {
 		fmt.Fprintln(out, "warning:", cli.Printable(problem))
 	}
-	if err := a.printMembers(out); err != nil || len(a.Tasks) == 0 {
+	if err := printMembers(out, a); err != nil || len(a.Tasks) == 0 {
 		return err
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")
 	for _, task := range a.Tasks {
 		ports := strings.Trim(fmt.Sprint(task.Ports), "[]")
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version, a.ports.column(task.ID, task.Ports))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version, a.Ports.Column(task.ID, task.Ports))
 	}
 	return table.Flush()
 }
 
 // printHosts names the hosts that the tables list by their addresses.
-func (a shownApp) printHosts(out io.Writer) {
+func printHosts(out io.Writer, a apps.ShownApp) {
 	var hosts []string
 	for _, task := range a.Tasks {
 		if named := target.Host(task.Host); named != task.Host {
@@ -92,5 +85,11 @@ func (a shownApp) printHosts(out io.Writer) {
 	}
 	if slices.SortFunc(hosts, cli.Natural); len(hosts) > 0 {
 		fmt.Fprintln(out, "on", cli.Printable(strings.Join(slices.Compact(hosts), ", ")))
+	}
+}
+
+func printScaling(out io.Writer, notes []marathonapi.ScalingNote) {
+	for _, note := range notes {
+		fmt.Fprintln(out, cli.Printable(note.Text))
 	}
 }

@@ -9,12 +9,13 @@ import (
 	"text/tabwriter"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // printMembers prints a row for each member of an app, also for one without a task.
-func (a shownApp) printMembers(out io.Writer) error {
+func printMembers(out io.Writer, a apps.ShownApp) error {
 	if a.Members == 0 {
 		return nil
 	}
@@ -22,16 +23,16 @@ func (a shownApp) printMembers(out io.Writer) error {
 	fmt.Fprintln(table, "\nMEMBER\tROLE\tHEALTH\tVERSION\tHOST")
 	for n := range int32(a.Members) {
 		name := appid.Member(path.Base(a.ID), n)
-		task := a.taskOfMember(name)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(name), memberRole(task), a.memberHealth(task), cmp.Or(task.Version, "-"), cli.Printable(cmp.Or(task.Host, "-")))
+		task := taskOfMember(a, name)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(name), memberRole(task), memberHealth(a, task), cmp.Or(task.Version, "-"), cli.Printable(cmp.Or(task.Host, "-")))
 	}
 	fmt.Fprintln(table)
 	return table.Flush()
 }
 
 // taskOfMember returns the task of a member. Without one, the result has only the host of the member's volumes.
-func (a shownApp) taskOfMember(name string) (found marathonapi.Task) {
-	for _, v := range a.volumes {
+func taskOfMember(a apps.ShownApp, name string) (found marathonapi.Task) {
+	for _, v := range a.Volumes {
 		if v.MemberName == name && v.IsCurrent() {
 			found.Host = v.Host
 		}
@@ -54,7 +55,7 @@ func memberRole(task marathonapi.Task) string {
 	return "-"
 }
 
-func (a shownApp) memberHealth(task marathonapi.Task) string {
+func memberHealth(a apps.ShownApp, task marathonapi.Task) string {
 	switch {
 	case task.ID == "" && a.Instances == 0:
 		return "stopped"

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
@@ -52,16 +53,16 @@ func inGroup(all []marathonapi.App, group string) ([]marathonapi.App, error) {
 }
 
 // newStackCommand returns a command for an app, or with --group for all apps of a group.
-func newStackCommand(name, short string, run func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error) *cobra.Command {
+func newStackCommand(name, short string, run func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error) *cobra.Command {
 	command := &cobra.Command{Use: name + " ID", Short: short, Args: cli.Arguments(1, 1, "an app id")}
-	way := defineMarathonChange(flags.On(command.Flags()))
-	command.ValidArgsFunction = way.complete
+	way := apps.DefineMarathonChange(flags.On(command.Flags()))
+	command.ValidArgsFunction = way.Complete
 	isGroup := command.Flags().Bool("group", false, name+" all apps of the group with this ID")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if *isGroup && strings.Trim(args[0], ". ") == "" { // often an unset variable
 			return cli.UsageError{Err: fmt.Errorf("%q is not the ID of a group; the group of all apps is /", args[0])}
 		}
-		defer way.watchInterruptions(command)()
+		defer watchInterruptions(command, way)()
 		return run(command, way, args[0], *isGroup)
 	}
 	return command
@@ -69,26 +70,26 @@ func newStackCommand(name, short string, run func(command *cobra.Command, way ma
 
 func newAppRestartCommand() *cobra.Command {
 	var pull, together bool
-	command := newStackCommand("restart", "Replace all instances of an app", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
+	command := newStackCommand("restart", "Replace all instances of an app", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
 		if pull && together {
 			return cli.UsageError{Err: errors.New("--pull can't be used with --together")}
 		} else if pull {
-			return way.pullAndRestart(command, id, isGroup)
+			return pullAndRestart(command, way, id, isGroup)
 		}
-		members, err := readMembers(command.Context(), way.api, id, isGroup)
+		members, err := readMembers(command.Context(), way.API, id, isGroup)
 		if err != nil {
 			return err
 		}
-		if err := way.confirmRestart(command, members, isGroup); err != nil {
+		if err := confirmRestart(command, way, members, isGroup); err != nil {
 			return err
 		}
 		request := requestFor("restart", id, isGroup)
 		request.Together = together
-		if err := way.addPushedImages(command, &request, members); err != nil {
+		if err := addPushedImages(command, way, &request, members); err != nil {
 			return err
 		}
-		err = way.launch(command, request)
-		if _, isLocked := errors.AsType[*lockedError](err); isLocked && isGroup {
+		err = launchApps(command, way, request)
+		if _, isLocked := errors.AsType[*apps.LockedError](err); isLocked && isGroup {
 			return fmt.Errorf("no app was restarted: %w", err)
 		}
 		return err
@@ -99,14 +100,14 @@ func newAppRestartCommand() *cobra.Command {
 }
 
 // addPushedImages makes a restart deploy the images that were pushed under the tags of its apps.
-func (p marathonAddress) addPushedImages(command *cobra.Command, request *Request, members []marathonapi.App) error {
+func addPushedImages(command *cobra.Command, p apps.Marathon, request *apps.Request, members []marathonapi.App) error {
 	ctx := command.Context()
 	var outdated []string
 	for _, app := range members {
 		if !images.IsPushed(app.Container.Docker.Image) || app.Instances == 0 || request.Group != "" && isInactiveTool(app) {
 			continue
 		}
-		if image, err := newPush(ctx, p.api, app.ID); err != nil {
+		if image, err := newPush(ctx, p.API, app.ID); err != nil {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the app keeps its image: %v\n", err)
 		} else if image != "" {
 			noteNewPush(command, app.ID, image)
@@ -116,48 +117,48 @@ func (p marathonAddress) addPushedImages(command *cobra.Command, request *Reques
 	if outdated == nil {
 		return nil
 	}
-	all, err := pulledApps(ctx, p.api, cmp.Or(request.Group, members[0].ID), request.Group != "")
+	all, err := pulledApps(ctx, p.API, cmp.Or(request.Group, members[0].ID), request.Group != "")
 	if err != nil {
 		return err
 	}
 	for i := range all {
 		all[i].requested = slices.Contains(outdated, all[i].ID)
 	}
-	pull, err := p.pullRequest(command, all, request.Group != "")
+	pull, err := pullRequest(command, p, all, request.Group != "")
 	request.Definitions, request.Parameters = pull.Definitions, pull.Parameters
 	return err
 }
 
-// launch carries out a start or a restart. If it starts stopped apps, the user first confirms the effects on their data.
-func (p marathonAddress) launch(command *cobra.Command, request Request) error {
-	ctx, way := command.Context(), p.awaiting()
-	for _, part := range p.readCluster(ctx).preview(request).GetParts() { // The operation reports errors.
+// launchApps carries out a start or a restart. If it starts stopped apps, the user first confirms the effects on their data.
+func launchApps(command *cobra.Command, p apps.Marathon, request apps.Request) error {
+	ctx, way := command.Context(), p.Awaiting()
+	for _, part := range p.ReadCluster(ctx).Preview(request).GetParts() { // The operation reports errors.
 		for _, t := range part.Targets {
 			if instances := t.Change.GetApp().GetInstances(); instances > 0 {
-				if err := way.confirmEffects(command, map[string]any{"id": t.Id, "instances": instances}); err != nil {
+				if err := confirmEffects(command, way, map[string]any{"id": t.Id, "instances": instances}); err != nil {
 					return err
 				}
 			}
 		}
 	}
-	c, err := way.start(ctx, command.ErrOrStderr(), request)
+	c, err := way.Start(ctx, command.ErrOrStderr(), request)
 	if err != nil {
 		return err
 	}
-	for _, id := range c.notes(pb.Note_INACTIVE) {
-		fmt.Fprintf(c.out, "note: %s stays finished, because none of its profiles is in COMPOSE_PROFILES; to run it: troupe app start %[1]s\n", cli.Printable(id))
+	for _, id := range c.Notes(pb.Note_INACTIVE) {
+		fmt.Fprintf(c.Out, "note: %s stays finished, because none of its profiles is in COMPOSE_PROFILES; to run it: troupe app start %[1]s\n", cli.Printable(id))
 	}
-	for _, id := range c.notes(pb.Note_STOPPED) {
+	for _, id := range c.Notes(pb.Note_STOPPED) {
 		if request.Kind == "restart" {
-			fmt.Fprintf(c.out, "note: %s has no instances to restart; to start it: troupe app start %[1]s\n", cli.Printable(id))
-		} else if err := p.report(command, id); err != nil {
+			fmt.Fprintf(c.Out, "note: %s has no instances to restart; to start it: troupe app start %[1]s\n", cli.Printable(id))
+		} else if err := reportState(command, p, id); err != nil {
 			return err
 		}
 	}
-	if err := c.followAndReport(command); err != nil {
+	if err := followAndReport(command, c); err != nil {
 		return err
 	}
-	for _, part := range c.op.Parts {
+	for _, part := range c.Op.Parts {
 		if t := part.Targets[0]; t.Change == nil && t.Goal == pb.Target_DEPLOYED { // It wasn't stopped, but didn't run.
 			if app, err := p.App(ctx, t.Id, marathonapi.EmbedRollout); err == nil && app.Instances > 0 && app.TasksRunning+app.TasksFinished == 0 && !app.Rollout.IsAtGate() {
 				return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s has no running instance; to see the reason: troupe why %[1]s", cli.Printable(t.Id))))
@@ -168,12 +169,13 @@ func (p marathonAddress) launch(command *cobra.Command, request Request) error {
 }
 
 // confirmRestart calls confirmEffects for an app, or for the apps of a group that have instances.
-func (p marathonAddress) confirmRestart(command *cobra.Command, members []marathonapi.App, isGroup bool) error {
+func confirmRestart(command *cobra.Command, p apps.Marathon, members []marathonapi.App, isGroup bool) error {
 	for _, app := range members {
 		if isGroup && (app.Instances == 0 || isInactiveTool(app)) {
 			continue
 		}
-		if err := (rollouts{marathonAddress: p}).confirmEffects(command, map[string]any{"id": app.ID}, p.refreshedImages(command.Context(), app)...); err != nil {
+		refreshed := refreshedImages(command.Context(), p, app)
+		if err := confirmEffects(command, apps.Rollouts{Marathon: p}, map[string]any{"id": app.ID}, refreshed...); err != nil {
 			return err
 		}
 	}
@@ -181,26 +183,26 @@ func (p marathonAddress) confirmRestart(command *cobra.Command, members []marath
 }
 
 func newAppStopCommand() *cobra.Command {
-	return newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
-		members, err := readMembers(command.Context(), way.api, id, isGroup)
+	return newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
+		members, err := readMembers(command.Context(), way.API, id, isGroup)
 		if err != nil {
 			return err
 		}
-		stopping := way.awaiting()
-		stopping.timeout = new(time.Duration)
-		c, err := stopping.start(command.Context(), command.ErrOrStderr(), requestFor("stop", id, isGroup))
+		stopping := way.Awaiting()
+		stopping.Timeout = new(time.Duration)
+		c, err := stopping.Start(command.Context(), command.ErrOrStderr(), requestFor("stop", id, isGroup))
 		if err == nil {
-			err = c.followStop(command, members, isGroup)
+			err = followStop(command, c, members, isGroup)
 		}
 		if err == nil && isGroup {
-			jobs, _ := jobsOf(command.Context(), way.api.Cluster) // The apps have stopped in any case.
+			jobs, _ := jobsOf(command.Context(), way.API.Cluster) // The apps have stopped in any case.
 			for _, job := range jobs {
 				if job.isIn(appid.Absolute(id)) && !job.Disabled {
-					fmt.Fprintf(c.out, "note: job %s keeps its schedule; to pause it, apply it with `disabled: true`\n", cli.Printable(job.Name))
+					fmt.Fprintf(c.Out, "note: job %s keeps its schedule; to pause it, apply it with `disabled: true`\n", cli.Printable(job.Name))
 				}
 			}
 		}
-		if _, isLocked := errors.AsType[*lockedError](err); isLocked && isGroup {
+		if _, isLocked := errors.AsType[*apps.LockedError](err); isLocked && isGroup {
 			return fmt.Errorf("no app was stopped: %w", err)
 		} else if rest.StatusOf(err) == http.StatusConflict {
 			return cli.ForScripts(cli.Refused(err))
@@ -210,19 +212,19 @@ func newAppStopCommand() *cobra.Command {
 }
 
 // followStop waits for the operation that stops apps, and prints their states. members are the apps at the start of the command.
-func (c *Change) followStop(command *cobra.Command, members []marathonapi.App, isGroup bool) error {
+func followStop(command *cobra.Command, c *apps.Change, members []marathonapi.App, isGroup bool) error {
 	return c.Follow(command.Context(), func(part *pb.Part, err error) error {
 		if err != nil {
 			return statusOf(part, err)
 		}
 		for _, d := range part.Aborts {
-			fmt.Fprintf(c.out, "aborted the deployment of %s %s\n", cli.Printable(strings.Join(d.Apps, ", ")), abortedGates[d.Gate])
+			fmt.Fprintf(c.Out, "aborted the deployment of %s %s\n", cli.Printable(strings.Join(d.Apps, ", ")), abortedGates[d.Gate])
 		}
-		at := slices.IndexFunc(members, func(app marathonapi.App) bool { return targetOf(part, app.ID).GetBefore() != nil })
+		at := slices.IndexFunc(members, func(app marathonapi.App) bool { return apps.TargetOf(part, app.ID).GetBefore() != nil })
 		if at < 0 {
 			return nil
 		}
-		return c.reportStop(command, part.Targets[0], members[at], isGroup)
+		return reportStop(command, c, part.Targets[0], members[at], isGroup)
 	})
 }
 
@@ -234,22 +236,22 @@ var abortedGates = map[pb.GatedDeployment_Gate]string{
 }
 
 // reportStop prints the state of a stopped app, or returns why it may still run. before is the app at the start of the command.
-func (c *Change) reportStop(command *cobra.Command, t *pb.Target, before marathonapi.App, isGroup bool) error {
+func reportStop(command *cobra.Command, c *apps.Change, t *pb.Target, before marathonapi.App, isGroup bool) error {
 	id := cli.Printable(t.Id)
-	if slices.Contains(c.notes(pb.Note_COMPUTED), t.Id) {
+	if slices.Contains(c.Notes(pb.Note_COMPUTED), t.Id) {
 		return fmt.Errorf("%s is not stopped, because everyAgent or autoscale sets its number of instances; change its definition, or delete it", id)
 	}
 	app, err := c.App(command.Context(), t.Id)
 	if err != nil && !cli.IsNotFound(err) {
 		return err
 	}
-	if unreachable := cmp.Or(app.UnreachableHost(), abandonedHost(command.Context(), c.api, before)); unreachable != "" {
+	if unreachable := cmp.Or(app.UnreachableHost(), abandonedHost(command.Context(), c.API, before)); unreachable != "" {
 		return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s may still run, because %s; it is killed when the host returns", id, cli.Printable(unreachable))))
 	}
 	if isGroup && before.Instances == 0 && !before.HasLiveTasks() {
 		return nil
 	}
-	return c.report(command, t.Id)
+	return reportState(command, c.Marathon, t.Id)
 }
 
 // abandonedHost is like App.UnreachableHost for an app that has been stopped since before was read. Marathon no longer lists the tasks that
@@ -268,10 +270,10 @@ func abandonedHost(ctx context.Context, client marathonapi.Client, before marath
 }
 
 func newAppStartCommand() *cobra.Command {
-	return newStackCommand("start", "Start a stopped or finished app with its last number of instances", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
-		if _, err := readMembers(command.Context(), way.api, id, isGroup); err != nil {
+	return newStackCommand("start", "Start a stopped or finished app with its last number of instances", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
+		if _, err := readMembers(command.Context(), way.API, id, isGroup); err != nil {
 			return err
 		}
-		return way.launch(command, requestFor("start", id, isGroup))
+		return launchApps(command, way, requestFor("start", id, isGroup))
 	})
 }

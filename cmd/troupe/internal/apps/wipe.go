@@ -7,8 +7,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
 
 func newAppWipeCommand() *cobra.Command {
@@ -19,8 +19,8 @@ func newAppWipeCommand() *cobra.Command {
 A new instance starts with empty volumes. Named volumes are kept.`,
 		Args: cli.Arguments(2, 2, "an app and one of its tasks"),
 	}
-	way, yes := defineMarathonPlace(flags.On(command.Flags())), volumeflag.DefineYes(command)
-	command.ValidArgsFunction = way.complete
+	way, yes := apps.DefineMarathon(flags.On(command.Flags())), cli.DefineYesForVolumes(command)
+	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		id, task := args[0], args[1]
 		if !*yes {

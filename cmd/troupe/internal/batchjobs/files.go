@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/batch"
@@ -35,9 +36,9 @@ type task struct {
 // name is unique within the job, such as 7_3 or, in a gang, 7.1.
 func (t task) name() string {
 	if ranksOf(t.status.Job) == 1 {
-		return ItemName(t.status, t.item)
+		return batchjobs.ItemName(t.status, t.item)
 	}
-	return fmt.Sprintf("%s.%d", ItemName(t.status, t.item), t.rank)
+	return fmt.Sprintf("%s.%d", batchjobs.ItemName(t.status, t.item), t.rank)
 }
 
 func (t task) warnings(command *cobra.Command) sandbox.Warnings {
@@ -57,13 +58,13 @@ func ranksOf(job *pb.Job) int {
 }
 
 // eachTask visits the sandboxes of the selected items that have started. It continues after an error.
-func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, visit func(t task, box sandbox.Sandbox, several bool) error) error {
+func eachTask(command *cobra.Command, c batchjobs.Client, id string, onlyFailed bool, visit func(t task, box sandbox.Sandbox, several bool) error) error {
 	ctx := command.Context()
-	selection, status, err := c.selected(ctx, id)
+	selection, status, err := selectedJobs(ctx, c, id)
 	if err != nil {
 		return err
 	}
-	several := ranksOf(status.Job) > 1 || status.Job.GetArray() != "" && (selection.text == "" || selection.items.Len() > 1)
+	several := ranksOf(status.Job) > 1 || status.Job.GetArray() != "" && (selection.Text == "" || selection.Items.Len() > 1)
 	visited, failed := 0, 0
 	for item := range status.AllItems() {
 		if item.Attempts == 0 || !selection.Contains(item) || onlyFailed && item.State != pb.State_FAILED {
@@ -83,7 +84,7 @@ func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, vis
 			if errors.Is(err, errNoFile) {
 				if missing++; missing == ranksOf(status.Job) {
 					failed += missing
-					fmt.Fprintf(command.ErrOrStderr(), "%s: %v\n", ItemName(status, item), err)
+					fmt.Fprintf(command.ErrOrStderr(), "%s: %v\n", batchjobs.ItemName(status, item), err)
 				}
 			} else if err != nil {
 				failed++
@@ -95,7 +96,7 @@ func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, vis
 	case failed > 0:
 		return fmt.Errorf("can't read the files of %d of %d tasks", failed, visited)
 	case visited == 0 && !onlyFailed:
-		return cli.NotFound(fmt.Errorf("no selected item of job %d has started: %s", status.Id, summary(status)))
+		return cli.NotFound(fmt.Errorf("no selected item of job %d has started: %s", status.Id, batchjobs.Summary(status)))
 	}
 	return nil
 }
@@ -117,8 +118,8 @@ func newLogsCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{Use: "logs ID", Short: "Print the output of the latest attempts of a job's items", Args: cli.Arguments(1, 1, "the ID of a job")})
 	set := flags.On(command.Flags())
 	onlyFailed := set.Bool("failed", false, "print only the output of failed items")
-	withClient(command, set, func(c Client, args []string) error {
-		return c.eachTask(command, args[0], *onlyFailed, func(t task, box sandbox.Sandbox, several bool) error {
+	withClient(command, set, func(c batchjobs.Client, args []string) error {
+		return eachTask(command, c, args[0], *onlyFailed, func(t task, box sandbox.Sandbox, several bool) error {
 			if several {
 				fmt.Fprintf(command.OutOrStdout(), "==> %s (%s) <==\n", t.name(), itemState(t.item))
 			}
@@ -147,10 +148,10 @@ func newFetchCommand() *cobra.Command {
 current one). Each task of an array or a gang gets its own subdirectory, such as 7_3. Existing files are replaced.`,
 		Args: cli.Arguments(2, 3, "the ID of a job and a path in its sandbox"),
 	})
-	withClient(command, flags.On(command.Flags()), func(c Client, args []string) error {
+	withClient(command, flags.On(command.Flags()), func(c batchjobs.Client, args []string) error {
 		var status *pb.Status
 		defer func() { warnOfUnfinished(command.ErrOrStderr(), status, args[0]) }()
-		return c.eachTask(command, args[0], false, func(t task, box sandbox.Sandbox, several bool) error {
+		return eachTask(command, c, args[0], false, func(t task, box sandbox.Sandbox, several bool) error {
 			status = t.status
 			to := cmp.Or(filepath.Join(args[2:]...), ".")
 			if several {
@@ -196,7 +197,7 @@ func warnOfUnfinished(out io.Writer, status *pb.Status, id string) {
 	if status == nil {
 		return
 	}
-	selection, _ := ParseSelection(id) // eachTask has validated it.
+	selection, _ := batchjobs.ParseSelection(id) // eachTask has validated it.
 	selected, unfinished := 0, 0
 	for item := range status.AllItems() {
 		if selection.Contains(item) {

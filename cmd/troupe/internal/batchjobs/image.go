@@ -9,20 +9,21 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // pinImage adds the current digest to the image of a job, so that all its tasks run the same code, whenever and wherever they start.
-func (c Client) pinImage(ctx context.Context, job *pb.Job) (err error) {
+func pinImage(ctx context.Context, c batchjobs.Client, job *pb.Job) (err error) {
 	if job.Image == "" || strings.Contains(job.Image, "@") {
 		return nil
 	}
 	digest, group := preflight.PushedDigest(ctx, c.Leader, job.Image), job.Group
 	if digest == "" && group == "" {
-		group, err = c.onlyGroup(ctx)
+		group, err = onlyGroup(ctx, c)
 	}
 	if digest == "" && err == nil {
 		digest, err = preflight.AgentsAt(ctx, c.Leader).ImageDigest(ctx, job.Image, path.Join("/", group), nil)
@@ -33,8 +34,8 @@ func (c Client) pinImage(ctx context.Context, job *pb.Job) (err error) {
 	return err
 }
 
-// upload replaces the image of a job by one with a folder, which belongs to the job's group.
-func (c Client) upload(ctx context.Context, job *pb.Job, folder images.Folder) (err error) {
+// uploadFolder replaces the image of a job by one with a folder, which belongs to the job's group.
+func uploadFolder(ctx context.Context, c batchjobs.Client, job *pb.Job, folder imageapi.Folder) (err error) {
 	if job.Image == "" {
 		return cli.UsageError{Err: errors.New("requires --image; a job without one uses the files of its host")}
 	}
@@ -42,22 +43,22 @@ func (c Client) upload(ctx context.Context, job *pb.Job, folder images.Folder) (
 		return cli.UsageError{Err: fmt.Errorf("expected a folder, but %s is a file", folder.Path)}
 	}
 	if job.Group == "" {
-		if job.Group, err = c.onlyGroup(ctx); err != nil {
+		if job.Group, err = onlyGroup(ctx, c); err != nil {
 			return err
 		}
 	}
 	var entrypoint []string
-	if job.Image, entrypoint, err = images.AddFolder(ctx, c.Leader, job.Image, folder, job.Group); err != nil || job.Directory != "" {
+	if job.Image, entrypoint, err = imageapi.AddFolder(ctx, c.Leader, job.Image, folder, job.Group); err != nil || job.Directory != "" {
 		return err
 	}
-	if job.Upload = images.UploadPath; job.Script == "" { // The shell that copies the folder replaces the entrypoint.
+	if job.Upload = imageapi.UploadPath; job.Script == "" { // The shell that copies the folder replaces the entrypoint.
 		job.Command = append(entrypoint, job.Command...)
 	}
 	return nil
 }
 
 // onlyGroup returns the group that the queue gives to the user's jobs.
-func (c Client) onlyGroup(ctx context.Context) (string, error) {
+func onlyGroup(ctx context.Context, c batchjobs.Client) (string, error) {
 	var own struct{ Levels map[string]rights.Level }
 	if err := c.Leader.Get(ctx, "/rights?grants=true", &own); err != nil {
 		return "", err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,24 +13,12 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/units"
 )
-
-func stateName(state pb.State) string { return strings.ToLower(state.String()) }
-
-// summary returns the numbers of a job's items, as in "2 running, 5 succeeded".
-func summary(status *pb.Status) string {
-	var parts []string
-	for state, count := range []uint32{status.Waiting, status.Running, status.Succeeded, status.Failed, status.Canceled} {
-		if name := stateName(pb.State(state)); count > 0 {
-			parts = append(parts, fmt.Sprint(count, " ", name))
-		}
-	}
-	return strings.Join(parts, ", ")
-}
 
 func asJSON(status *pb.Status) json.RawMessage {
 	encoded, _ := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true}.Marshal(status) // It was decoded from JSON.
@@ -61,18 +48,18 @@ func newListCommand() *cobra.Command {
 		{Name: "ID", Text: func(s *pb.Status) string { return fmt.Sprint(s.Id) }},
 		{Name: "NAME", Text: func(s *pb.Status) string { return s.Job.GetName() }},
 		{Name: "GROUP", Text: func(s *pb.Status) string { return s.Job.GetGroup() }},
-		{Name: "STATE", Text: func(s *pb.Status) string { return stateName(s.State) }},
+		{Name: "STATE", Text: func(s *pb.Status) string { return batchjobs.StateName(s.State) }},
 		{Name: "AGE", Text: func(s *pb.Status) string { return cli.Age(s.Submitted) }},
-		{Name: "ITEMS", Text: summary},
+		{Name: "ITEMS", Text: batchjobs.Summary},
 		{Name: "REASON", Text: (*pb.Status).GetReason},
 	}
-	withClient(command, set, func(c Client, _ []string) error {
+	withClient(command, set, func(c batchjobs.Client, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
 			query := fmt.Sprint("active=", *active)
 			if !*all && set.Lookup("output").Value.String() == "table" {
 				query += fmt.Sprint("&latest=", latestJobs)
 			}
-			jobs, omitted, err := c.find(ctx, query)
+			jobs, omitted, err := c.Find(ctx, query)
 			listed := cli.Listed{Objects: jobList(jobs), Table: func(out io.Writer) error {
 				err := cli.WriteTable(out, columns, jobs, false)
 				if err == nil && omitted > 0 {
@@ -93,13 +80,13 @@ func newShowCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{Use: "show ID", Short: "Show a job, and its running and failed items", Args: cli.Arguments(1, 1, "the ID of a job")})
 	set := flags.On(command.Flags())
 	listing := cli.DefineListing(set)
-	withClient(command, set, func(c Client, args []string) error {
+	withClient(command, set, func(c batchjobs.Client, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			selection, status, err := c.selected(ctx, args[0])
+			selection, status, err := selectedJobs(ctx, c, args[0])
 			if err != nil {
 				return cli.Listed{}, err
 			}
-			if selection.text != "" {
+			if selection.Text != "" {
 				var items []*pb.Item
 				for item := range status.AllItems() {
 					if selection.Contains(item) {
@@ -114,17 +101,17 @@ func newShowCommand() *cobra.Command {
 	return command
 }
 
-// selected returns the job in an argument, with its items.
-func (c Client) selected(ctx context.Context, id string) (Selection, *pb.Status, error) {
-	selection, err := ParseSelection(id)
+// selectedJobs returns the job in an argument, with its items.
+func selectedJobs(ctx context.Context, c batchjobs.Client, id string) (batchjobs.Selection, *pb.Status, error) {
+	selection, err := batchjobs.ParseSelection(id)
 	if err != nil {
 		return selection, nil, err
 	}
 	status, err := c.Job(ctx, selection.ID, true)
-	if err != nil || selection.text == "" || selection.Matches(status) {
+	if err != nil || selection.Text == "" || selection.Matches(status) {
 		return selection, status, err
 	}
-	return selection, nil, cli.NotFound(fmt.Errorf("job %d has no item %s", status.Id, selection.text))
+	return selection, nil, cli.NotFound(fmt.Errorf("job %d has no item %s", status.Id, selection.Text))
 }
 
 func writeJob(out io.Writer, status *pb.Status) error {
@@ -133,7 +120,7 @@ func writeJob(out io.Writer, status *pb.Status) error {
 		limit = units.FormatDuration(time.Duration(job.TimeSeconds) * time.Second)
 	}
 	for _, field := range [][2]string{
-		{"Job", fmt.Sprintf("%d (%s) in %s", status.Id, job.GetName(), job.GetGroup())}, {"Items", summary(status)}, {"Reason", status.Reason},
+		{"Job", fmt.Sprintf("%d (%s) in %s", status.Id, job.GetName(), job.GetGroup())}, {"Items", batchjobs.Summary(status)}, {"Reason", status.Reason},
 		{"Submitted", time.Unix(int64(status.Submitted), 0).Format(time.DateTime)}, {"By", status.Principal}, {"Array", job.GetArray()},
 		{"Command", text.ShellLine(job.GetCommand()...)}, {"Image", job.GetImage()}, {"User", job.GetUser()}, {"Directory", job.GetDirectory()},
 		{"Output", job.GetOutput()}, {"Time limit", limit},
@@ -148,11 +135,11 @@ func writeJob(out io.Writer, status *pb.Status) error {
 	}
 	fmt.Fprintln(out)
 	return cli.WriteTable(out, []cli.Column[*pb.Item]{
-		{Name: "ITEM", Text: func(item *pb.Item) string { return ItemName(status, item) }},
+		{Name: "ITEM", Text: func(item *pb.Item) string { return batchjobs.ItemName(status, item) }},
 		{Name: "STATE", Text: itemState},
 		{Name: "ATTEMPTS", Right: true, Text: func(item *pb.Item) string { return fmt.Sprint(item.Attempts) }},
-		{Name: "TIME", Right: true, Text: func(item *pb.Item) string { return Elapsed(item).String() }},
-		{Name: "HOSTS", Text: Hosts},
+		{Name: "TIME", Right: true, Text: func(item *pb.Item) string { return batchjobs.Elapsed(item).String() }},
+		{Name: "HOSTS", Text: batchjobs.Hosts},
 		{Name: "MESSAGE", Text: (*pb.Item).GetMessage},
 	}, status.Items, false)
 }
@@ -165,5 +152,5 @@ func itemState(item *pb.Item) string {
 	case item.Outcome != pb.Outcome_UNDECIDED:
 		return "stopping"
 	}
-	return stateName(item.State)
+	return batchjobs.StateName(item.State)
 }

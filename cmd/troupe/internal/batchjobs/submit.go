@@ -7,10 +7,7 @@ import (
 	"io"
 	"math"
 	"os"
-	"os/user"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,13 +15,11 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/units"
 )
-
-// DefaultGrace is the time between SIGTERM and SIGKILL.
-const DefaultGrace = 10 * time.Second
 
 func newSubmitCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -42,19 +37,19 @@ Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_A
 	f := defineSubmitFlags(set)
 	upload := set.String("upload", "", "folder to add to the --image; each task starts in a copy of it")
 	waits := set.Bool("wait", false, "wait for the end of the job, and fail unless it succeeds")
-	withClient(command, set, func(c Client, args []string) error {
+	withClient(command, set, func(c batchjobs.Client, args []string) error {
 		job, err := f.complete(args, command.InOrStdin())
 		if err != nil {
 			return cli.UsageError{Err: err}
 		}
 		if *upload != "" {
-			folder := images.Folder{Path: *upload, Log: command.ErrOrStderr()}
+			folder := imageapi.Folder{Path: *upload, Log: command.ErrOrStderr()}
 			folder.Credential, _ = os.Stat(strings.TrimPrefix(command.Flag("credential").Value.String(), "file://")) // There may be none.
-			if err := c.upload(command.Context(), job, folder); err != nil {
+			if err := uploadFolder(command.Context(), c, job, folder); err != nil {
 				return fmt.Errorf("flag --upload: %w", err)
 			}
 		}
-		unpinned := c.pinImage(command.Context(), job) // Agents may have the image although its registry can't be asked.
+		unpinned := pinImage(command.Context(), c, job) // Agents may have the image although its registry can't be asked.
 		status, err := c.Submit(command.Context(), job)
 		if err != nil {
 			return err
@@ -66,7 +61,7 @@ Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_A
 		if _, err := fmt.Fprintln(command.OutOrStdout(), status.Id); err != nil || !*waits {
 			return err
 		}
-		return c.awaitSuccess(command.Context(), status.Id)
+		return awaitSuccess(command.Context(), c, status.Id)
 	})
 	return command
 }
@@ -78,7 +73,7 @@ type submitFlags struct {
 }
 
 func defineSubmitFlags(set *flags.Set) *submitFlags {
-	job := &pb.Job{Cpus: 1, Mem: 512, Tasks: 1, GraceSeconds: uint32(DefaultGrace.Seconds()), Env: map[string]string{}, SecretEnv: map[string]string{}}
+	job := &pb.Job{Cpus: 1, Mem: 512, Tasks: 1, GraceSeconds: uint32(batchjobs.DefaultGrace.Seconds()), Env: map[string]string{}, SecretEnv: map[string]string{}}
 	f := &submitFlags{job: job}
 	set.StringVar(&job.Name, "name", "", "name in lists (default: that of the program)")
 	set.StringVar(&job.Group, "group", "", "group of the job, such as /lab (default: your only group)")
@@ -94,9 +89,9 @@ func defineSubmitFlags(set *flags.Set) *submitFlags {
 	set.Float64Var(&job.Cpus, "cpus", "CPUs of each task")
 	set.Uint32Var(&job.Gpus, "gpus", "GPUs of each task")
 	set.Uint32Var(&job.Retries, "retries", "number of further attempts of an item that fails")
-	set.TextFunc("mem", "512MB", "memory of each task, such as 2GB; a number means MB", flags.Into(&job.Mem, ParseMegabytes))
+	set.TextFunc("mem", "512MB", "memory of each task, such as 2GB; a number means MB", flags.Into(&job.Mem, batchjobs.ParseMegabytes))
 	set.TextFunc("time", "", "time limit of each attempt, such as 1h (default: none)", flags.Into(&job.TimeSeconds, parseSeconds))
-	set.TextFunc("grace", units.FormatDuration(DefaultGrace), "time between SIGTERM and SIGKILL", flags.Into(&job.GraceSeconds, parseSeconds))
+	set.TextFunc("grace", units.FormatDuration(batchjobs.DefaultGrace), "time between SIGTERM and SIGKILL", flags.Into(&job.GraceSeconds, parseSeconds))
 	set.TextFunc("warn", "", "signal that the command receives before its time limit, such as USR1@5mins", func(value string) (err error) {
 		name, before, found := strings.Cut(value, "@")
 		if !found && value != "" {
@@ -107,7 +102,7 @@ func defineSubmitFlags(set *flags.Set) *submitFlags {
 		return err
 	})
 	set.Func("after", "comma-separated `IDs` of jobs that must succeed first", func(value string) error {
-		return AddDependencies(job, pb.Dependency_SUCCESS, strings.Split(value, ","))
+		return batchjobs.AddDependencies(job, pb.Dependency_SUCCESS, strings.Split(value, ","))
 	})
 	return f
 }
@@ -128,10 +123,10 @@ func (f *submitFlags) complete(args []string, input io.Reader) (*pb.Job, error) 
 		return nil, errors.New("flags --cpus and --tasks: expected more than 0")
 	}
 	if job.Image == "" {
-		if err := AsCaller(job); err != nil {
+		if err := batchjobs.AsCaller(job); err != nil {
 			return nil, err
 		}
-		PackFunctions(job.Env)
+		batchjobs.PackFunctions(job.Env)
 	}
 	return job, errors.Join(assign(job.Env, "env", f.env), assign(job.SecretEnv, "env_secret", f.secretEnv))
 }
@@ -145,95 +140,6 @@ func assign(variables map[string]string, flagName string, assignments []string) 
 		variables[name] = value
 	}
 	return nil
-}
-
-// AsCaller gives a job the user, the environment and the umask of this process, and makes its directory absolute.
-func AsCaller(job *pb.Job) error {
-	caller, err := user.Current()
-	if err != nil {
-		return fmt.Errorf("find the name of your user: %w", err)
-	}
-	job.User, job.Env, job.Umask = caller.Username, Environment(), Umask()
-	job.Directory, err = Absolute(job.Directory)
-	return err
-}
-
-// Absolute returns the path that the kernel would follow now from the working directory. Unlike filepath.Abs, it doesn't use the links
-// through which the shell has entered that directory: they can change while a job waits, and ".." doesn't lead back through them.
-func Absolute(name string) (string, error) {
-	if filepath.IsAbs(name) {
-		return name, nil
-	}
-	directory, err := os.Getwd()
-	if err == nil {
-		directory, err = filepath.EvalSymlinks(directory)
-	}
-	return Below(directory, name), err
-}
-
-// Below returns a name relative to a directory. Unlike filepath.Join, it keeps "..", which can follow a link.
-func Below(directory, name string) string {
-	switch {
-	case filepath.IsAbs(name):
-		return name
-	case name == "" || name == ".":
-		return directory
-	}
-	return strings.TrimSuffix(directory, "/") + "/" + name
-}
-
-// TaskVariables are the beginnings of the names of variables that describe one task. Other tasks must not inherit them.
-var TaskVariables = []string{
-	"MESOS_AGENT_ENDPOINT", "MESOS_ALLOCATION_ROLE", "MESOS_CONTAINER_", "MESOS_DIRECTORY", "MESOS_EXECUTOR_", "MESOS_FRAMEWORK_ID", "MESOS_SANDBOX",
-	"MESOS_SLAVE_", "MESOS_TASK_ID", "TROUPE_BATCH_", "CUDA_VISIBLE_DEVICES",
-}
-
-// Environment returns the variables of this process that apply on other hosts.
-func Environment() map[string]string {
-	env := map[string]string{}
-	for _, variable := range os.Environ() {
-		name, value, _ := strings.Cut(variable, "=")
-		if name != "" && !slices.ContainsFunc(TaskVariables, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
-			env[name] = value
-		}
-	}
-	return env
-}
-
-// AddDependencies makes a job wait for the jobs or single items with the IDs.
-func AddDependencies(job *pb.Job, condition pb.Dependency_Condition, ids []string) error {
-	for _, id := range ids {
-		selection, err := ParseSelection(id)
-		if err != nil || selection.items.Len() > 1 {
-			return fmt.Errorf("invalid job ID %q: expected a job such as 7, or one item such as 7_3", id)
-		}
-		dependency := &pb.Dependency{Job: selection.ID, Condition: condition}
-		if selection.text != "" {
-			dependency.Index = new(selection.items.At(0))
-		}
-		job.After = append(job.After, dependency)
-	}
-	return nil
-}
-
-func parseID(digits string) (uint32, error) {
-	id, err := strconv.ParseUint(digits, 10, 32)
-	if err != nil {
-		return 0, fmt.Errorf("invalid job ID %q: expected the number of a whole job", digits)
-	}
-	return uint32(id), nil
-}
-
-// ParseMegabytes parses a size with a unit, or a number of megabytes.
-func ParseMegabytes(value string) (float64, error) {
-	if _, err := strconv.ParseFloat(value, 64); err == nil {
-		value += "MB"
-	}
-	size, err := units.ParseBytes(value)
-	if err == nil && size == 0 {
-		err = errors.New("expected more than 0")
-	}
-	return math.Ceil(float64(size) / (1 << 20)), err
 }
 
 func parseSeconds(value string) (uint32, error) {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/grantapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterhost"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/openssh"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
@@ -27,7 +27,7 @@ import (
 type Flags struct {
 	Name, SSH *string
 	ReadOnly  *bool
-	Levels    grants.LevelFlags
+	Levels    grantapi.LevelFlags
 }
 
 // DefineFlags adds the flags to `troupe invite`.
@@ -37,19 +37,8 @@ func DefineFlags(command *cobra.Command, set *flags.Set) Flags {
 		Name:     set.Text("client", "", "name of a person or laptop; print the command that sets up troupe there, instead of the one for hosts"),
 		SSH:      set.Text("client_ssh", "", "comma-separated SSH destinations through which the client connects, such as ci@203.0.113.1"),
 		ReadOnly: set.Bool("read_only", false, "give the client a credential that can only read"),
-		Levels:   grants.DefineLevelFlags(command, "client"),
+		Levels:   grantapi.DefineLevelFlags(command, "client"),
 	}
-}
-
-// Commands returns invite and revoke for systems that can't be hosts.
-func Commands() []*cobra.Command {
-	refuse := func(*cobra.Command, []string) error {
-		return errors.New("this command needs Linux, or a context from `troupe host add`; through a context, `troupe invite` requires --client")
-	}
-	invite := &cobra.Command{Use: "invite --client=NAME", Short: "Print the login for a laptop or a pipeline", Args: cli.NoArguments, RunE: refuse}
-	DefineFlags(invite, flags.On(invite.Flags()))
-	revoke := &cobra.Command{Use: "revoke NAME", Short: "Revoke the credentials of a client or a host", Args: cli.Arguments(1, 1, "a name"), RunE: refuse}
-	return []*cobra.Command{ThroughContext(invite), ThroughContext(revoke)}
 }
 
 // ThroughContext makes invite or revoke run on the host of a master, if the user's context connects through SSH. On a host, the command

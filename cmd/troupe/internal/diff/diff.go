@@ -101,3 +101,8 @@ func excerpts(before, after []rune) (string, string) {
 	}
 	return excerpt(before), excerpt(after)
 }
+
+// Differences returns the fields that differ between two definitions.
+func Differences(before, after map[string]any) []Difference {
+	return Secrets{}.Differences(before, after)
+}

@@ -1,17 +1,12 @@
-// Package grants contains the commands `troupe access` and `troupe token`, and the requests for grants that `troupe apply`
-// also makes.
+// Package grants contains the commands `troupe access` and `troupe token`.
 package grants
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -20,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/grantapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -27,43 +23,6 @@ import (
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command { return []*cobra.Command{newAccessCommand(), newTokenCommand()} }
-
-// List returns the grants in the user's groups, sorted by group and principal.
-func List(ctx context.Context, leader cli.Endpoint) ([]access.Grant, error) {
-	return list(ctx, leader, "/access")
-}
-
-func list(ctx context.Context, leader cli.Endpoint, path string) ([]access.Grant, error) {
-	var answer struct{ Grants []access.Grant }
-	err := leader.Get(ctx, path, &answer)
-	slices.SortFunc(answer.Grants, func(a, b access.Grant) int {
-		return cmp.Or(cli.Natural(a.Group, b.Group), cli.Natural(a.Principal, b.Principal))
-	})
-	return answer.Grants, unsupported(err)
-}
-
-// Change makes all changes or none. With dryRun, the master only checks them. The master warns of users that it doesn't know.
-func Change(ctx context.Context, leader cli.Endpoint, changes []access.Grant, dryRun bool) (warning string, err error) {
-	var answer struct{ Warning string }
-	err = post(ctx, leader, fmt.Sprintf("/access?dry_run=%t", dryRun), changes, &answer)
-	return cli.Printable(answer.Warning), err
-}
-
-func post(ctx context.Context, leader cli.Endpoint, path string, body, into any) error {
-	text, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	return unsupported(leader.Exchange(ctx, http.MethodPost, path, bytes.NewReader(text), into))
-}
-
-// unsupported explains the response of a master that doesn't have the endpoint.
-func unsupported(err error) error {
-	if answer, is := errors.AsType[*cli.HTTPError](err); is && answer.Status == http.StatusNotFound {
-		return cli.NotFound(errors.New("this cluster doesn't support grants and tokens; upgrade its masters"))
-	}
-	return err
-}
 
 func newAccessCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -120,7 +79,7 @@ func newListCommand() *cobra.Command {
 		Args: cli.Arguments(0, 1, ""),
 	})
 	defineList(command, func(ctx context.Context, leader cli.Endpoint, args []string) (cli.Listed, error) {
-		all, err := list(ctx, leader, "/access?clients=true")
+		all, err := grantapi.ListAt(ctx, leader, "/access?clients=true")
 		if len(args) > 0 {
 			group := appid.Absolute(args[0])
 			all = slices.DeleteFunc(all, func(grant access.Grant) bool {
@@ -161,18 +120,18 @@ func newGrantCommand() *cobra.Command {
 		Example: "  troupe access grant group:shop-dev deployer /shop\n  troupe access grant ann@example.com admin /",
 		Args:    cli.Arguments(3, 3, "a principal, a level and a group, as in ann deployer /shop"),
 	}
-	user := defineUser(command)
+	user := grantapi.DefineUser(command)
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		level, err := rights.ParseLevel(args[1])
 		grant := access.Grant{Principal: args[0], Level: level, Group: appid.Absolute(args[2]), User: *user}
-		if err := cmp.Or(err, checkGrant(args[0], args[2]), checkUser(command, *user)); err != nil {
+		if err := cmp.Or(err, grantapi.CheckGrant(args[0], args[2]), grantapi.CheckUser(command, *user)); err != nil {
 			return cli.UsageError{Err: err}
 		}
-		warning, err := Change(command.Context(), leader, []access.Grant{grant}, false)
+		warning, err := grantapi.Change(command.Context(), leader, []access.Grant{grant}, false)
 		if err != nil {
 			return err
 		}
-		all, _ := List(command.Context(), leader) // The change has succeeded, and can have ended the caller's permission for this.
+		all, _ := grantapi.List(command.Context(), leader) // The change has succeeded, and can have ended the caller's permission for this.
 		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s%s%s\n", grant.Principal, level, grant.Group, asUser(grant), higherGrants(all, grant))
 		if warning != "" {
 			fmt.Fprintln(command.ErrOrStderr(), "warning: "+warning)
@@ -180,18 +139,6 @@ func newGrantCommand() *cobra.Command {
 		return err
 	})
 	return command
-}
-
-// checkGrant doesn't take an empty group for /, because an unset variable in a script must not open the whole cluster. The same
-// holds for a path that leads up.
-func checkGrant(principal, group string) error {
-	if slices.Contains(strings.Split(group, "/"), "..") {
-		return fmt.Errorf("invalid group %q: write it without .. in its path", group)
-	}
-	if group != "" {
-		group = appid.Absolute(group)
-	}
-	return rights.CheckGrant(principal, group)
 }
 
 func newRevokeCommand() *cobra.Command {
@@ -202,11 +149,11 @@ func newRevokeCommand() *cobra.Command {
 		Args:    cli.Arguments(2, 2, "a principal and a group, as in ann /shop"),
 	}
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		if err := checkGrant(args[0], args[1]); err != nil {
+		if err := grantapi.CheckGrant(args[0], args[1]); err != nil {
 			return cli.UsageError{Err: err}
 		}
 		principal, group := args[0], appid.Absolute(args[1])
-		all, err := List(command.Context(), leader)
+		all, err := grantapi.List(command.Context(), leader)
 		if err != nil {
 			return err
 		}
@@ -218,11 +165,11 @@ func newRevokeCommand() *cobra.Command {
 		if !exists { // A misspelled name must not look like a success.
 			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, remaining))
 		}
-		if _, err := Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
+		if _, err := grantapi.Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "revoked the grant of %s for %s%s\n", principal, group, remaining)
-		WarnOfCreatedTokens(command.Context(), leader, command.ErrOrStderr(), principal)
+		grantapi.WarnOfCreatedTokens(command.Context(), leader, command.ErrOrStderr(), principal)
 		return err
 	})
 	return command

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 // Table maps each alternative name of a host to the hostname of the host's agent.
@@ -59,4 +60,9 @@ func Listed(ctx context.Context, leader cli.Endpoint, words ...string) []string 
 // Chooser is like cli.Chooser, but accepts all names of the hosts in the list.
 func Chooser(ctx context.Context, leader cli.Endpoint, list string) func(values ...string) bool {
 	return cli.Chooser(strings.Join(Listed(ctx, leader, cli.SplitList(list)...), ","))
+}
+
+// OfAgent returns the names of an agent, beginning with its ID.
+func OfAgent(a *masterv1.Response_GetAgents_Agent) []string {
+	return []string{a.GetAgentInfo().GetId().GetValue(), a.GetAgentInfo().GetHostname()}
 }

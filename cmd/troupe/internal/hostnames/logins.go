@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -40,7 +39,7 @@ func Digest(certificate string) string {
 }
 
 // LoginsFile returns the path of the logins for the cluster with a Digest.
-func LoginsFile(authority string) (string, error) { return userfile.OfContext("hosts", authority) }
+func LoginsFile(authority string) (string, error) { return cli.OfContext("hosts", authority) }
 
 // ReadLogins returns the logins for the cluster with a Digest.
 func ReadLogins(authority string) (Logins, error) {

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
-func newAddCommand() *cobra.Command {
+func newAddCommand(others Commands) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "add [USER@]HOST...",
 		Short: "Install Troupe on servers, and make them hosts of a cluster",
@@ -45,7 +45,7 @@ Later hosts get the settings that you gave the hosts of the masters.`,
 	name := set.Text("name", "", "name of the cluster and its context; with a new name, empty servers form a new cluster")
 	network := set.Text("network", "", "network in which the hosts reach each other, such as 10.0.0.0/24 (default: a private one, if they share it)")
 	batch := set.Bool("batch", false, "start the batch queue on the hosts of the masters; needs no HOST for an existing cluster")
-	atCluster(command, func(ctx context.Context, c *cluster, args []string) (err error) {
+	atCluster(command, others, func(ctx context.Context, c *cluster, args []string) (err error) {
 		a := &addition{cluster: c, file: *file, batch: *batch}
 		if a.given, err = parseSettings(*texts); err != nil {
 			return cli.UsageError{Err: err}

@@ -13,12 +13,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
-	"github.com/troupe-project/troupe/cmd/troupe/operator"
 )
 
 // cluster is the cluster that a command works on.
@@ -30,15 +28,16 @@ type cluster struct {
 	// out receives the progress and the result. notes receives the warnings.
 	out, notes io.Writer
 	dialer     remote.Dialer
+	others     Commands
 }
 
 // atCluster defines the flags that select a cluster, and makes a command run a function.
-func atCluster(command *cobra.Command, run func(ctx context.Context, c *cluster, args []string) error) {
+func atCluster(command *cobra.Command, others Commands, run func(ctx context.Context, c *cluster, args []string) error) {
 	set := flags.On(command.Flags())
 	cli.DefineMasterFlags(set)
 	cli.DefineAccessFlags(set)
 	command.RunE = func(command *cobra.Command, args []string) error {
-		c := &cluster{out: command.OutOrStdout(), notes: command.ErrOrStderr()}
+		c := &cluster{out: command.OutOrStdout(), notes: command.ErrOrStderr(), others: others}
 		for _, name := range append([]string{"context"}, cli.ContextFlags...) {
 			if set.Changed(name) {
 				c.selection = append(c.selection, "--"+name+"="+set.Lookup(name).Value.String())
@@ -113,13 +112,13 @@ func eventually(ctx context.Context, attempt func() error) error {
 
 // quiet returns a copy of c that discards all output.
 func (c *cluster) quiet() *cluster {
-	return &cluster{selection: c.selection, out: io.Discard, notes: io.Discard}
+	return &cluster{selection: c.selection, out: io.Discard, notes: io.Discard, others: c.others}
 }
 
 // troupe runs another command of troupe, such as drain or volume move. The command runs in this process, and uses the selected cluster.
 func (c *cluster) troupe(ctx context.Context, args ...string) error {
 	root := &cobra.Command{Use: "troupe", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(append(operator.Commands(), volumes.NewCommand())...)
+	root.AddCommand(c.others()...)
 	root.SetOut(c.out)
 	root.SetErr(c.notes)
 	root.SetArgs(append(args, c.selection...))

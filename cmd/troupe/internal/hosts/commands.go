@@ -5,8 +5,11 @@ package hosts
 
 import "github.com/spf13/cobra"
 
+// Commands returns new instances of the commands that this package runs: backup, context, drain, forget, masters and volume.
+type Commands func() []*cobra.Command
+
 // NewCommand returns the command `troupe host`.
-func NewCommand() *cobra.Command {
+func NewCommand(others Commands) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "host",
 		Short: "Add, list, upgrade, reboot and remove hosts, through SSH",
@@ -17,12 +20,12 @@ A HOST is a name or an address from "troupe host list", or an SSH destination su
 destination, so you name it only once.`,
 	}
 	command.AddCommand(
-		newAddCommand(),
-		newListCommand(),
-		newUpgradeCommand(),
-		newRebootCommand(),
-		newRemoveCommand(),
-		newCancelCommand(),
+		newAddCommand(others),
+		newListCommand(others),
+		newUpgradeCommand(others),
+		newRebootCommand(others),
+		newRemoveCommand(others),
+		newCancelCommand(others),
 	)
 	return command
 }

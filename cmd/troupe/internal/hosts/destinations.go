@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 )
 
 type (
@@ -46,5 +45,5 @@ func changeDestinations(authority string, change func(destinations)) error {
 	if err != nil {
 		return err
 	}
-	return userfile.Replace(path, content)
+	return cli.ReplaceFile(path, content)
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
-func newListCommand() *cobra.Command {
+func newListCommand(others Commands) *cobra.Command {
 	command := target.Reader(&cobra.Command{
 		Use:   "list",
 		Short: "List the hosts with their masters, agents and SSH destinations",
 		Args:  cli.NoArguments,
 	})
 	listing := cli.DefineListing(flags.On(command.Flags()))
-	atCluster(command, func(_ context.Context, c *cluster, _ []string) error {
+	atCluster(command, others, func(_ context.Context, c *cluster, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
 			_, all, err := c.list(ctx)
 			listed := cli.Listed{Table: func(out io.Writer) error { return cli.WriteTable(out, columns, all, false) }}

@@ -179,7 +179,7 @@ func (m *maintenance) cancelAdvice() string {
 	return ". To end the maintenance instead, run `troupe host cancel`"
 }
 
-func newCancelCommand() *cobra.Command {
+func newCancelCommand(others Commands) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cancel",
 		Short: "End an unfinished upgrade, reboot or removal, so that another one can begin",
@@ -187,7 +187,7 @@ func newCancelCommand() *cobra.Command {
 undone, and a step that has begun on a host continues.`,
 		Args: cli.NoArguments,
 	}
-	atCluster(command, func(ctx context.Context, c *cluster, _ []string) error {
+	atCluster(command, others, func(ctx context.Context, c *cluster, _ []string) error {
 		s, err := c.find(ctx)
 		if err != nil {
 			return err

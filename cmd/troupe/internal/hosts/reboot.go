@@ -18,8 +18,8 @@ import (
 // reboot is the action of `troupe host reboot`.
 type reboot struct{}
 
-func newRebootCommand() *cobra.Command {
-	return newRollingCommand(&cobra.Command{
+func newRebootCommand(others Commands) *cobra.Command {
+	return newRollingCommand(others, &cobra.Command{
 		Use:   "reboot [HOST…]",
 		Short: "Reboot hosts, one at a time",
 		Long: `Reboot hosts. The command first lists the apps that will be down, such as a database with its volume. On each host, it lets batch jobs

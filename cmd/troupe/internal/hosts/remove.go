@@ -11,10 +11,10 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/configfile"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/local"
@@ -22,7 +22,7 @@ import (
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
-func newRemoveCommand() *cobra.Command {
+func newRemoveCommand(others Commands) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "remove HOST",
 		Short: "Move everything from a host to the others, and uninstall Troupe there",
@@ -43,7 +43,7 @@ its tasks when it reaches a master, and keeps their files.`,
 	deleteData := set.Bool("delete_data", false, "also delete the files of volumes, sandboxes and backups on the host")
 	yes := set.BoolP("yes", "y", false, "don't ask before data or domains are left behind")
 	copied := set.Bool("host_paths_copied", false, "confirm that you have copied the data that apps and jobs write to paths of the host")
-	atCluster(command, func(ctx context.Context, c *cluster, args []string) error {
+	atCluster(command, others, func(ctx context.Context, c *cluster, args []string) error {
 		if *lost && *deleteData {
 			return cli.UsageError{Err: errors.New("--lost and --delete_data can't be used together")}
 		}
@@ -254,7 +254,7 @@ func (r *removal) handOver(ctx context.Context) error {
 func (r *removal) copyImages(ctx context.Context) error {
 	defer cli.ShowActivity(func() string { return "copying images between the masters" })()
 	for _, h := range where(r.staying, (*host).isFollowing) {
-		if err := images.CopyTo(ctx, r.leader, cli.Endpoint{Access: r.leader.Access, Address: h.master.Address}); err != nil {
+		if err := imageapi.CopyTo(ctx, r.leader, cli.Endpoint{Access: r.leader.Access, Address: h.master.Address}); err != nil {
 			return err
 		}
 	}
@@ -285,7 +285,7 @@ func (r *removal) awaitSecrets(ctx context.Context) (leader *host, err error) {
 			return errors.New("no master on another host has taken over; `troupe trouble` shows why")
 		}
 		leader = r.staying[i]
-		list, err := secret.List(ctx, cli.Endpoint{Access: r.leader.Access, Address: leader.master.Address})
+		list, err := secretapi.List(ctx, cli.Endpoint{Access: r.leader.Access, Address: leader.master.Address})
 		if err == nil && list.Problem != "" {
 			return fmt.Errorf("the master on %s can't read the secrets, so %s keeps its keys: %s", leader, r.leaving, cli.Printable(list.Problem))
 		}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/messages/local"
 )
 

@@ -53,7 +53,7 @@ If a wait exceeds --timeout, the exit status is 6.
 The masters store the progress, and refuse another upgrade, reboot or removal meanwhile. Repeat the command to continue, also from another
 computer, or end it with "troupe host cancel".`
 
-func newRollingCommand(command *cobra.Command, a action) *cobra.Command {
+func newRollingCommand(others Commands, command *cobra.Command, a action) *cobra.Command {
 	command.Long += rollingHelp
 	set, r := flags.On(command.Flags()), &rolling{action: a}
 	timeout := set.Duration("timeout", defaultTimeout, "time limit for each wait")
@@ -63,7 +63,7 @@ func newRollingCommand(command *cobra.Command, a action) *cobra.Command {
 	if a.kind() == local.HostMaintenance_REBOOT {
 		command.Flags().BoolVarP(&r.yes, "yes", "y", false, "don't ask if apps will be down")
 	}
-	atCluster(command, func(ctx context.Context, c *cluster, args []string) error {
+	atCluster(command, others, func(ctx context.Context, c *cluster, args []string) error {
 		r.maintenance = &maintenance{cluster: c, timeout: *timeout, ignoreLimits: *ignoreLimits}
 		r.ignoredApps = cli.SplitList(*ignoredApps)
 		return r.run(ctx, args)

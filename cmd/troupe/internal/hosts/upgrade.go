@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -23,9 +23,9 @@ type upgrade struct {
 	file string
 }
 
-func newUpgradeCommand() *cobra.Command {
+func newUpgradeCommand(others Commands) *cobra.Command {
 	u := &upgrade{}
-	command := newRollingCommand(&cobra.Command{
+	command := newRollingCommand(others, &cobra.Command{
 		Use:   "upgrade [HOST…]",
 		Short: "Install another build on hosts, one at a time",
 		Long: `Install another build on hosts. Their services restart, and their tasks keep running. The command first copies the package to all of them,
@@ -83,7 +83,7 @@ func (u *upgrade) perform(ctx context.Context, r *rolling, h *host, _ *local.Mai
 // backUp saves the masters' state next to the file with the contexts. It runs before the maintenance begins, so that restoring the backup
 // doesn't bring the maintenance back.
 func (r *rolling) backUp(ctx context.Context) error {
-	folder, err := userfile.OfContext("backups", r.hosts[0].authority)
+	folder, err := cli.OfContext("backups", r.hosts[0].authority)
 	if err == nil {
 		err = durable.MkdirAll(folder, 0o700)
 	}

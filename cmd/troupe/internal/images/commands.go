@@ -1,3 +1,4 @@
+// Package images contains the command `troupe image`.
 package images
 
 import (
@@ -14,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -47,7 +49,7 @@ func newPushCommand() *cobra.Command {
 	}
 	set := flags.On(command.Flags())
 	from := set.Path("from", "", "local image, or archive of docker save or in the OCI format; -: standard input (default: the image NAME:TAG)")
-	settings := DefineBuild(set)
+	settings := imageapi.DefineBuild(set)
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		ctx, log, target := command.Context(), command.ErrOrStderr(), strings.TrimPrefix(args[0], "/")
 		name, err := images.Parse(target)
@@ -64,11 +66,11 @@ func newPushCommand() *cobra.Command {
 			return cli.UsageError{Err: errors.New("--from and --build can't be used together")}
 		}
 		build, err := settings.Read(name.Repository)
-		var pushed Pushed
+		var pushed imageapi.Pushed
 		if build != nil {
 			pushed, err = build.Run(ctx, leader, log, target, true)
 		} else if err == nil {
-			pushed, err = pushExisting(command, leader, name, target, *from, *settings.platform)
+			pushed, err = pushExisting(command, leader, name, target, *from, *settings.Platform)
 		}
 		if err == nil {
 			notePinnedApps(ctx, leader, log, name)
@@ -80,27 +82,28 @@ func newPushCommand() *cobra.Command {
 }
 
 // pushExisting pushes the image of --from, or else the local image with the typed name.
-func pushExisting(command *cobra.Command, leader cli.Endpoint, name images.Name, typed, from, givenPlatform string) (Pushed, error) {
+func pushExisting(command *cobra.Command, leader cli.Endpoint, name images.Name,
+	typed, from, givenPlatform string) (imageapi.Pushed, error) {
 	ctx := command.Context()
-	platform, err := choosePlatform(ctx, leader, givenPlatform)
+	platform, err := imageapi.ChoosePlatform(ctx, leader, givenPlatform)
 	if err == nil {
-		err = repository{leader, name.Repository}.checkPush(ctx)
+		err = imageapi.Repository{Leader: leader, Name: name.Repository}.CheckPush(ctx)
 	}
 	if err != nil {
-		return Pushed{}, err
+		return imageapi.Pushed{}, err
 	}
-	var files scratch
-	defer files.close()
-	var image source
+	var files imageapi.Scratch
+	defer files.Close()
+	var image imageapi.Source
 	if from == "" {
-		image, err = engineSource(ctx, typed, &files)
+		image, err = imageapi.EngineSource(ctx, typed, &files)
 	} else {
-		image, err = findSource(ctx, from, command.InOrStdin(), &files)
+		image, err = imageapi.FindSource(ctx, from, command.InOrStdin(), &files)
 	}
 	if err != nil {
-		return Pushed{}, err
+		return imageapi.Pushed{}, err
 	}
-	return pushImage(ctx, leader, command.ErrOrStderr(), image, platform, name, true)
+	return imageapi.PushImage(ctx, leader, command.ErrOrStderr(), image, platform, name, true)
 }
 
 // shortDigest returns the beginning of a digest, as Docker prints it.
@@ -155,7 +158,7 @@ func newListCommand() *cobra.Command {
 			return err
 		}
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			all, err := List(ctx, leader)
+			all, err := imageapi.List(ctx, leader)
 			shown := slices.DeleteFunc(append([]images.Image{}, all.Images...), func(one images.Image) bool {
 				return scope != "" && !strings.HasPrefix(one.Repository+"/", scope+"/")
 			})

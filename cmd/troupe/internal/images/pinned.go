@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/messages/images"
 )
 
@@ -19,7 +20,7 @@ const pinnedTimeout = 3 * time.Second
 func notePinnedApps(ctx context.Context, leader cli.Endpoint, log io.Writer, pushed images.Name) {
 	ctx, cancel := context.WithTimeout(ctx, pinnedTimeout)
 	defer cancel()
-	all, err := List(ctx, leader)
+	all, err := imageapi.List(ctx, leader)
 	if err != nil {
 		return // The push has succeeded.
 	}

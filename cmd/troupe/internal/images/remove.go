@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/units"
@@ -27,12 +28,12 @@ func newDeleteCommand() *cobra.Command {
   troupe image delete shop/web@1a2b3c4d5e6f`,
 		Args: cli.Arguments(1, cli.Any, "an image such as shop/web:41"),
 	}
-	cli.AtLeader(command, flags.On(command.Flags()), taggedNames, func(command *cobra.Command, leader cli.Endpoint, args []string) (failed error) {
+	cli.AtLeader(command, flags.On(command.Flags()), imageapi.TaggedNames, func(command *cobra.Command, leader cli.Endpoint, args []string) (failed error) {
 		for _, typed := range args {
 			var removal images.Removal
 			name, err := completeName(command.Context(), leader, strings.TrimPrefix(typed, "/"))
 			if err == nil {
-				err = call(command.Context(), leader, http.MethodDelete, images.Path+strings.TrimPrefix(name.String(), images.Host), nil, &removal)
+				err = imageapi.Call(command.Context(), leader, http.MethodDelete, images.Path+strings.TrimPrefix(name.String(), images.Host), nil, &removal)
 			}
 			if failed = errors.Join(failed, err); err == nil {
 				printRemoval(command.OutOrStdout(), removal, false)
@@ -41,16 +42,6 @@ func newDeleteCommand() *cobra.Command {
 		return failed
 	})
 	return command
-}
-
-func taggedNames(ctx context.Context, leader cli.Endpoint) (names []string, err error) {
-	all, err := List(ctx, leader)
-	for _, one := range all.Images {
-		for _, tag := range one.Tags {
-			names = append(names, one.Repository+":"+tag)
-		}
-	}
-	return names, err
 }
 
 // completeName also accepts the short digests of `troupe image list`.
@@ -66,7 +57,7 @@ func completeName(ctx context.Context, leader cli.Endpoint, typed string) (image
 		name.Digest = digest
 		return name, nil
 	}
-	all, err := List(ctx, leader)
+	all, err := imageapi.List(ctx, leader)
 	if err != nil {
 		return name, err
 	}
@@ -105,7 +96,7 @@ apps. Without an argument, this includes the images of other registries.`,
 		}
 		prune := func(dryRun bool) (removal images.Removal, err error) {
 			request.DryRun = dryRun
-			if err = call(command.Context(), leader, http.MethodPost, images.PrunePath, request, &removal); err == nil {
+			if err = imageapi.Call(command.Context(), leader, http.MethodPost, images.PrunePath, request, &removal); err == nil {
 				printRemoval(command.OutOrStdout(), removal, dryRun)
 			}
 			return removal, err
@@ -141,7 +132,7 @@ func confirmRemoval(planned images.Removal) error {
 	case !terminal.IsAttended():
 		return cli.UsageError{Err: errors.New("nothing was deleted; without a terminal, --keep needs --yes")}
 	}
-	return terminal.Confirm("Delete " + count(len(planned.Images), "image") + "?")
+	return terminal.Confirm("Delete " + imageapi.Count(len(planned.Images), "image") + "?")
 }
 
 func printRemoval(out io.Writer, removal images.Removal, dryRun bool) {
@@ -157,7 +148,7 @@ func printRemoval(out io.Writer, removal images.Removal, dryRun bool) {
 	}
 	for _, host := range removal.Hosts {
 		if host.Images > 0 {
-			fmt.Fprintln(out, deleted, count(host.Images, "unused image"), "on", cli.Printable(host.Hostname))
+			fmt.Fprintln(out, deleted, imageapi.Count(host.Images, "unused image"), "on", cli.Printable(host.Hostname))
 		}
 		if host.Error != "" {
 			fmt.Fprintln(out, cli.Printable("unused images may remain on "+host.Hostname+": "+host.Error))
@@ -171,9 +162,4 @@ func printRemoval(out io.Writer, removal images.Removal, dryRun bool) {
 	case copiesIn(removal) == 0:
 		fmt.Fprintln(out, "nothing to delete")
 	}
-}
-
-// DeleteUnused deletes the images in and below a repository that no current definition or task uses.
-func DeleteUnused(ctx context.Context, leader cli.Endpoint, repository string) error {
-	return call(ctx, leader, http.MethodPost, images.PrunePath, images.Prune{Below: repository, Keep: new(0)}, &images.Removal{})
 }

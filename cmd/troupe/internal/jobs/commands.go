@@ -14,13 +14,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secretflag"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
-	pb "github.com/troupe-project/troupe/messages/chronos"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // Commands returns the commands of this package.
@@ -42,12 +39,12 @@ const aName = "a job name"
 
 // change contains the flags of commands that change a job.
 type change struct {
-	chronosAddress
+	jobs.Client
 	quiet *bool
 }
 
 func defineChange(set *flags.Set) change {
-	return change{chronosAddress{chronos.Define(set)}, set.BoolP("quiet", "q", false, "don't print the state of the job after the change")}
+	return change{jobs.Client{jobs.ChronosService.Define(set)}, set.BoolP("quiet", "q", false, "don't print the state of the job after the change")}
 }
 
 // report prints the result of a change.
@@ -62,9 +59,9 @@ func (c change) report(command *cobra.Command, name, result string) error {
 func newChangeCommand(name, short, path, result string) *cobra.Command {
 	command := &cobra.Command{Use: name + " NAME", Short: short, Args: cli.Arguments(1, 1, aName)}
 	way := defineChange(flags.On(command.Flags()))
-	command.ValidArgsFunction = way.complete
+	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		if _, err := way.send(command.Context(), "DELETE", path+url.PathEscape(args[0]), nil); err != nil {
+		if _, err := way.Send(command.Context(), "DELETE", path+url.PathEscape(args[0]), nil); err != nil {
 			return cli.ForScripts(err)
 		}
 		return way.report(command, args[0], result)
@@ -82,10 +79,10 @@ func newRunCommand() *cobra.Command {
 		Args: cli.Arguments(1, cli.Any, aName),
 	}
 	way := defineChange(flags.On(command.Flags()))
-	command.ValidArgsFunction = way.complete
+	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		path := "job/" + url.PathEscape(args[0]) + "?arguments=" + url.QueryEscape(strings.Join(args[1:], " "))
-		if _, err := way.send(command.Context(), "PUT", path, nil); err != nil {
+		if _, err := way.Send(command.Context(), "PUT", path, nil); err != nil {
 			return cli.ForScripts(err)
 		}
 		return way.report(command, args[0], "due now")
@@ -122,7 +119,7 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		"retries":          set.Uint("retries", 2, "number of retries after a failure"),
 		"runAsUser":        set.Text("user", "", "user to run the command as"),
 	}
-	network, secrets, build := defineNetwork(set), secretflag.Define(set), images.DefineBuild(set)
+	network, secrets, build := defineNetwork(set), cli.DefineSecretFlag(set), imageapi.DefineBuild(set)
 	named := map[string]string{"scheduleTimeZone": "zone", "runAsUser": "user"}
 	command.RunE = func(command *cobra.Command, args []string) error {
 		job := map[string]any{}
@@ -145,7 +142,7 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 			job["parents"] = *after
 		}
 		if *group != "" {
-			setGroup(job, *group)
+			jobs.SetGroup(job, *group)
 		}
 		if err := cmp.Or(addSecrets(job, secrets), addContainer(job, *image, *volumes)); err != nil {
 			return cli.UsageError{Err: err}
@@ -161,14 +158,14 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		case job["schedule"] == nil:
 			return cli.UsageError{Err: errors.New("flag --schedule or --after is required")}
 		}
-		built, err := way.buildImage(command, build, job)
+		built, err := buildImage(command, way.Client, build, job)
 		if err != nil {
 			return err
 		}
-		if err := network.apply(command.Context(), job, *group, built != nil, way.chronosAddress); err != nil {
+		if err := network.apply(command.Context(), job, *group, built != nil, way.Client); err != nil {
 			return err
 		}
-		if _, err := way.send(command.Context(), "POST", kind, job); err != nil {
+		if _, err := way.Send(command.Context(), "POST", kind, job); err != nil {
 			return cli.ForScripts(err)
 		}
 		if built != nil {
@@ -177,37 +174,23 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 			}
 		}
 		name := fmt.Sprint(job["name"])
-		added, err := way.job(command.Context(), name)
+		added, err := way.Status(command.Context(), name)
 		if err != nil {
 			return way.report(command, name, "added") // The Chronos of another program doesn't show the next run.
 		}
 		noteHostNetwork(command.ErrOrStderr(), added.Job)
-		return way.report(command, name, strings.TrimPrefix(strings.TrimSuffix(nextRun(added), "."), "It "))
+		return way.report(command, name, strings.TrimPrefix(strings.TrimSuffix(jobs.NextRun(added), "."), "It "))
 	}
 	return command
 }
 
-// setGroup replaces the variable that has the group of a job.
-func setGroup(job map[string]any, group string) {
-	setVariable(job, map[string]any{"name": pb.GroupVariable, "value": appid.Absolute(group)})
-}
-
 // addSecrets implements --env_secret.
-func addSecrets(job map[string]any, flag secretflag.Flag) error {
+func addSecrets(job map[string]any, flag cli.SecretFlag) error {
 	variables, err := flag.Read()
 	for _, v := range variables {
-		setVariable(job, map[string]any{"name": v.Name, "secret": v.Secret})
+		jobs.SetVariable(job, map[string]any{"name": v.Name, "secret": v.Secret})
 	}
 	return err
-}
-
-// setVariable adds a variable to a job, or replaces the one with its name.
-func setVariable(job, variable map[string]any) {
-	variables, _ := job["environmentVariables"].([]any)
-	job["environmentVariables"] = append(slices.DeleteFunc(variables, func(other any) bool {
-		fields, _ := other.(map[string]any)
-		return fields["name"] == variable["name"]
-	}), variable)
 }
 
 func newLogsCommand() *cobra.Command {
@@ -225,11 +208,11 @@ cluster; the credentials for Chronos come from CHRONOS_CREDENTIAL, or from its a
 		Args: cli.Arguments(1, 1, aName),
 	})
 	set := flags.On(command.Flags())
-	way, logs := chronosAddress{chronos.DefineAddress(set)}, tasks.DefineLogs(command)
+	way, logs := jobs.Client{jobs.ChronosService.DefineAddress(set)}, taskoutput.DefineLogs(command)
 	back := set.Uint("back", 0, "number of runs to go back from the last one")
-	way.configured.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+	way.Flags.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		oneRun := func() error {
-			job, err := way.job(command.Context(), args[0])
+			job, err := way.Status(command.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -239,11 +222,11 @@ cluster; the credentials for Chronos come from CHRONOS_CREDENTIAL, or from its a
 			}
 			return logs.Print(command.Context(), leader, "", runs[len(runs)-1-int(*back)].TaskId, "")
 		}
-		if options := logsearch.Of(command); options.Searches() && !logs.Follow() && !set.Changed("back") {
+		if options := taskoutput.Of(command); options.Searches() && !logs.Follow() && !set.Changed("back") {
 			return options.Search(command.Context(), leader, tasklogs.Query{Job: args[0]}, oneRun)
 		}
 		return oneRun()
 	})
-	command.ValidArgsFunction = way.complete
+	command.ValidArgsFunction = way.Complete
 	return command
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/schedule"
@@ -196,7 +197,7 @@ are replaced, and others are kept.`,
 		Args: cli.Arguments(1, 1, "a crontab file, or - for standard input"),
 	}
 	set := flags.On(command.Flags())
-	way := chronosAddress{chronos.Define(set)}
+	way := jobs.Client{jobs.ChronosService.Define(set)}
 	system := set.Bool("system", false, "expect a user name in each line, as in /etc/crontab and /etc/cron.d")
 	zone := set.Text("zone", "", "time zone for crontabs that specify none (default: that of this host)")
 	show := set.Bool("print", false, "print the jobs in JSON, one per line, without importing them")
@@ -208,17 +209,17 @@ are replaced, and others are kept.`,
 		if *zone == "" {
 			*zone = hostZone()
 		}
-		jobs, err := crontab{users: *system, zone: *zone}.read(text.NewReader(bytes.NewReader(content)))
+		found, err := crontab{users: *system, zone: *zone}.read(text.NewReader(bytes.NewReader(content)))
 		if err != nil {
 			return fmt.Errorf("nothing was imported, because lines of %s are invalid:\n%w", args[0], err)
 		}
-		if len(jobs) == 0 {
+		if len(found) == 0 {
 			return errors.New("no jobs in " + args[0])
 		}
-		if !*system && namesUsers(args[0], jobs) {
+		if !*system && namesUsers(args[0], found) {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: each line of %s seems to name a user, which is taken for the command; add --system\n", args[0])
 		}
-		for _, job := range jobs {
+		for _, job := range found {
 			if *show {
 				written, err := text.JSON(job)
 				if err != nil {
@@ -227,7 +228,7 @@ are replaced, and others are kept.`,
 				fmt.Fprintf(target.Verbatim(command.OutOrStdout()), "%s\n", written)
 				continue
 			}
-			if _, err := way.send(command.Context(), "POST", "iso8601", job); err != nil {
+			if _, err := way.Send(command.Context(), "POST", "iso8601", job); err != nil {
 				return fmt.Errorf("job %s: %w", job.Name, cli.ForScripts(err))
 			}
 			fmt.Fprintf(command.OutOrStdout(), "%s: %s\n", job.Name, cli.Printable(job.Description))

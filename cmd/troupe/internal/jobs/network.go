@@ -7,10 +7,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/chronos"
-	"github.com/troupe-project/troupe/messages/images"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -24,27 +23,9 @@ func defineNetwork(set *flags.Set) networkFlags {
 	}
 }
 
-// confines reports whether a job will be confined, because of the user's level or because it replaces a confined one.
-func (p chronosAddress) confines(ctx context.Context, job map[string]any, group string) bool {
-	if preflight.Confines(ctx, p.configured, appid.Absolute(group)) {
-		return true
-	}
-	if job["confined"] != nil {
-		return job["confined"] == true
-	}
-	existing, err := p.job(ctx, fmt.Sprint(job["name"]))
-	return err == nil && existing.Job.GetConfined()
-}
-
-// WithholdsImage reports whether a job keeps the deployers of its group from pushing its image. A job on the network of its host does,
-// because the image would give the deployers access to that host.
-func WithholdsImage(group, image, network string) bool {
-	return images.IsPushed(image) && group != "/" && (network == "" || network == "HOST")
-}
-
 // noteHostNetwork prints a note if a job keeps the deployers of its group from pushing its image.
 func noteHostNetwork(out io.Writer, job *pb.Job) {
-	if container := job.GetContainer(); WithholdsImage(job.Group(), container.GetImage(), container.GetNetwork()) {
+	if container := job.GetContainer(); jobs.WithholdsImage(job.Group(), container.GetImage(), container.GetNetwork()) {
 		fmt.Fprintf(out, "note: the job uses the network of its host, so the deployers of %s can no longer push its image; to avoid that, add --network=%s\n",
 			cli.Printable(job.Group()), routing.Name)
 	}
@@ -52,12 +33,12 @@ func noteHostNetwork(out io.Writer, job *pb.Job) {
 
 // apply sets the network of a job from the flags. Without them, it chooses a network if the image is built, or if the job is confined and
 // therefore can't use the network of its host.
-func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, isBuilt bool, way chronosAddress) error {
-	chronos := way.configured
+func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, isBuilt bool, way jobs.Client) error {
+	chronos := way.Flags
 	container, _ := job["container"].(map[string]any)
 	switch {
 	case *f.name == "" && *f.groups == "":
-		if container["image"] == nil || container["network"] != nil || !isBuilt && (group == "" || !way.confines(ctx, job, group)) {
+		if container["image"] == nil || container["network"] != nil || !isBuilt && (group == "" || !way.Confines(ctx, job, group)) {
 			return nil
 		}
 		if preflight.CheckNetwork(ctx, chronos) != nil {

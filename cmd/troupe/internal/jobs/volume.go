@@ -3,7 +3,7 @@ package jobs
 import (
 	"fmt"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
 // addContainer adds the values of --image and --volume to a job.
@@ -22,7 +22,7 @@ func addContainer(job map[string]any, image string, volumes []string) error {
 		container["type"] = "MESOS"
 	}
 	for _, value := range volumes {
-		flag, err := volumeflag.Parse(value)
+		flag, err := cli.ParseVolumeFlag(value)
 		if err != nil {
 			return err
 		}

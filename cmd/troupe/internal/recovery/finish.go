@@ -15,11 +15,11 @@ import (
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -55,7 +55,7 @@ func await(ctx context.Context, what string, try func() error) error {
 // Finish does what remains when the masters have the state: it gives them the key and the target, and restores the volumes.
 func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Declared) error {
 	if settings := p.contents.record.Settings; settings.GetSecret() == "" {
-		if err := await(ctx, "the leading master", func() error { return secret.ImportKey(ctx, leader, p.kit.DataKey) }); err != nil {
+		if err := await(ctx, "the leading master", func() error { return secretapi.ImportKey(ctx, leader, p.kit.DataKey) }); err != nil {
 			return err
 		}
 		if err := await(ctx, "the agents", func() error { return p.checkAgents(ctx, leader) }); err != nil {
@@ -76,7 +76,7 @@ func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, m
 // state, and the new leader refuses the setup until it knows the versions of the other masters.
 func storeTarget(ctx context.Context, leader cli.Endpoint, setup *snapshots.Setup) error {
 	for began := time.Now(); ; {
-		_, err := snapshot.Configure(ctx, leader, setup)
+		_, err := snapshotapi.Configure(ctx, leader, setup)
 		if cli.StatusOf(cli.ForScripts(err)) != cli.StatusUnreachable || time.Since(began) > returnTimeout || !sleep.For(ctx, pollInterval) {
 			return err
 		}
@@ -158,7 +158,7 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	if err != nil || len(lost) == 0 {
 		return err
 	}
-	if _, err := snapshot.Status(ctx, leader); err != nil {
+	if _, err := snapshotapi.Status(ctx, leader); err != nil {
 		return err
 	}
 	p.restoring = true

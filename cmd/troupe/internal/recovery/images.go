@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -32,7 +32,7 @@ func (p *Plan) chooseImages(list []*snapshots.Snapshot, until int64) {
 func (p *Plan) RestoreImages(ctx context.Context, out io.Writer, leader cli.Endpoint) {
 	for _, one := range p.images {
 		dump := func(to io.Writer) error { return restic.Repository{Target: p.kit.Target}.DumpImages(ctx, one, to) }
-		if err := images.Restore(ctx, leader, dump, restic.ImagesFolder, p.Resumed); err != nil {
+		if err := imageapi.Restore(ctx, leader, dump, restic.ImagesFolder, p.Resumed); err != nil {
 			p.imagesFailed = errors.Join(p.imagesFailed, fmt.Errorf("restore the images of the snapshot %s: %w", one.Id, err))
 		} else {
 			fmt.Fprintf(out, "images: %d restored\n", one.Images)

@@ -20,7 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -48,7 +48,7 @@ type Plan struct {
 	// Obstacles describe what won't run until the operator acts. They are printed with the plan, and again at the end.
 	Obstacles []string
 
-	kit      *snapshot.Kit
+	kit      *snapshotapi.Kit
 	contents *contents
 	// finished means that an earlier command has left neither the target nor a volume to restore.
 	finished bool
@@ -105,7 +105,7 @@ func (v volume) isReplaceable() bool {
 func (v volume) isOutdated() bool { return v.outdated }
 
 // NewPlan reads the repository, and compares it with the present state of the masters. It changes neither.
-func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, options Options) (*Plan, error) {
+func NewPlan(ctx context.Context, kit *snapshotapi.Kit, present registry.Backup, options Options) (*Plan, error) {
 	p, repository := &Plan{kit: kit}, restic.Repository{Target: kit.Target}
 	current, err := read(present)
 	if err != nil {
@@ -274,7 +274,7 @@ func (p *Plan) chooseState(ctx context.Context, repository restic.Repository, li
 		p.contents, err = read(p.State)
 	}
 	if err != nil {
-		return fmt.Errorf("read the %s: %w\nIf it is damaged, choose an earlier time with --at", snapshot.Describe(p.source), err)
+		return fmt.Errorf("read the %s: %w\nIf it is damaged, choose an earlier time with --at", snapshotapi.Describe(p.source), err)
 	}
 	return nil
 }
@@ -397,7 +397,7 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 			p.warn("the later snapshot %s of %s is not used, because another volume of its app has none of that moment", skipped.Id, v.Name)
 		}
 		if v.isRestored() && v.source != nil {
-			if text := snapshot.Shrinking(list, v.source); text != "" {
+			if text := snapshotapi.Shrinking(list, v.source); text != "" {
 				p.warn("%s afterwards", text)
 			}
 		}

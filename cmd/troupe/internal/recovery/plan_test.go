@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/internal/restic"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
@@ -31,7 +31,7 @@ func TestFormat1(t *testing.T) {
 	if _, err := exec.LookPath("restic"); err != nil {
 		hosttest.Need(t, "restic (.ci/setup)")
 	}
-	kit, err := snapshot.ReadKit("testdata/format-1/recovery.kit")
+	kit, err := snapshotapi.ReadKit("testdata/format-1/recovery.kit")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -54,7 +54,7 @@ func (p *Plan) checkRepetition(ctx context.Context, repository restic.Repository
 	for i, v := range p.volumes {
 		if !v.Lost && v.source != nil && slices.Contains(p.contents.record.Recovery.Outdated, v.Id) {
 			p.volumes[i].outdated = true
-		} else if newest, err := snapshot.Choose(all, v.Name, "latest"); err == nil && !v.Lost {
+		} else if newest, err := snapshotapi.Choose(all, v.Name, "latest"); err == nil && !v.Lost {
 			p.volumes[i].source = newest // Only advice names it.
 		}
 	}
@@ -66,10 +66,10 @@ func (p *Plan) checkRepetition(ctx context.Context, repository restic.Repository
 		p.images = nil
 	}
 	states := []registry.Backup{restored}
-	if newest, err := snapshot.Choose(all, "", "latest"); err == nil {
+	if newest, err := snapshotapi.Choose(all, "", "latest"); err == nil {
 		state, err := readState(ctx, repository, newest)
 		if err != nil {
-			return fmt.Errorf("read the %s: %w\n%s", snapshot.Describe(newest), err, p.NextStep())
+			return fmt.Errorf("read the %s: %w\n%s", snapshotapi.Describe(newest), err, p.NextStep())
 		}
 		states = append(states, state)
 	}

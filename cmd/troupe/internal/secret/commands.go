@@ -1,4 +1,4 @@
-// Package secret contains the command `troupe secret`, and the requests that other commands make about stored secrets.
+// Package secret contains the command `troupe secret`.
 package secret
 
 import (
@@ -15,7 +15,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -49,7 +50,7 @@ func oneName(_ *cobra.Command, args []string) error {
 }
 
 func infos(ctx context.Context, leader cli.Endpoint) ([]*local.SecretInfo, error) {
-	list, err := listWith(ctx, leader, "?definitions=true")
+	list, err := secretapi.ListWith(ctx, leader, "?definitions=true")
 	return list.Secrets, err
 }
 
@@ -77,14 +78,14 @@ If the secret already has this value, only apps with older tasks are restarted, 
 		if err != nil {
 			return nil, "", err
 		}
-		before, _ := Compare(command.Context(), leader, name, value) // Set reports errors.
-		rejected := !before.GetUnchanged() && IsRejected(command.Context(), marathon, before)
+		before, _ := secretapi.Compare(command.Context(), leader, name, value) // Set reports errors.
+		rejected := !before.GetUnchanged() && secretapi.IsRejected(command.Context(), marathon, before)
 		if rejected && command.Flag("no_restart").Value.String() != "true" {
 			if err := checkDecided(command.Context(), marathon, name); err != nil {
 				return nil, "", err
 			}
 		}
-		info, err := Set(command.Context(), leader, name, value, rejected)
+		info, err := secretapi.Set(command.Context(), leader, name, value, rejected)
 		switch {
 		case info.GetUnchanged():
 			return info, "unchanged", err
@@ -105,7 +106,7 @@ doesn't change the value again.`,
 		Args: oneName,
 	}
 	defineRotation(command, flags.On(command.Flags()), func(command *cobra.Command, leader cli.Endpoint, _ apps.Declared, name string) (*local.SecretInfo, string, error) {
-		info, err := Rollback(command.Context(), leader, name)
+		info, err := secretapi.Rollback(command.Context(), leader, name)
 		if info.GetUnchanged() {
 			return info, "already rolled back", err
 		}
@@ -159,7 +160,7 @@ USED BY also names apps and jobs without tasks, and the apps that have a secret 
 func describe(users []*local.SecretUser) string {
 	var names []string
 	for _, user := range users {
-		if user.Kind == kindJob {
+		if user.Kind == secretapi.KindJob {
 			names = append(names, "job "+user.Id)
 		} else {
 			names = append(names, user.Id)
@@ -176,12 +177,12 @@ func newDeleteCommand() *cobra.Command {
 	}
 	set := flags.On(command.Flags())
 	force := set.Bool("force", false, "delete it although it is used; tasks that need it can't start again")
-	var at services
-	at.define(set, cli.AtLeader(command, set, completions, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+	var at secretapi.Services
+	at.Define(set, cli.AtLeader(command, set, completions, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		ctx, name, query := command.Context(), secrets.Name(args[0]), "?force=true"
 		if !*force {
 			query = ""
-			users, err := at.allUsers(ctx, name)
+			users, err := at.AllUsers(ctx, name)
 			if err != nil {
 				return fmt.Errorf("find the users of %s: %w", name, err)
 			}
@@ -193,7 +194,7 @@ func newDeleteCommand() *cobra.Command {
 				return cli.Refused(fmt.Errorf("the secret %s is used by %s; remove it from their definitions first", name, describe(users)))
 			}
 		}
-		if _, err := change(ctx, leader, http.MethodDelete, name, query, nil); err != nil {
+		if _, err := secretapi.Change(ctx, leader, http.MethodDelete, name, query, nil); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintf(command.OutOrStdout(), "secret %s: deleted\n", name)

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterhost"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -87,7 +87,7 @@ func DataKey(command *cobra.Command, leader cli.Endpoint, own string) (*secretst
 // unwrapKey decrypts the masters' data key with a file on this host; if own is empty, with the one that the leader names.
 func unwrapKey(ctx context.Context, leader cli.Endpoint, own string) (*secretstore.Key, error) {
 	wrapped := &local.WrappedDataKey{}
-	answer, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath, nil)
+	answer, err := secretapi.Send(ctx, leader, http.MethodPost, secretstore.KeyPath, nil)
 	if err == nil {
 		err = codec.UnmarshalJSON(answer, wrapped)
 	}
@@ -106,7 +106,7 @@ func unwrapKey(ctx context.Context, leader cli.Endpoint, own string) (*secretsto
 
 // MarkExported records in the masters that a file contains their data key.
 func MarkExported(ctx context.Context, leader cli.Endpoint, key *secretstore.Key) error {
-	_, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath+"?exported="+key.ID(), nil)
+	_, err := secretapi.Send(ctx, leader, http.MethodPost, secretstore.KeyPath+"?exported="+key.ID(), nil)
 	return err
 }
 
@@ -114,30 +114,11 @@ func MarkExported(ctx context.Context, leader cli.Endpoint, key *secretstore.Key
 func writeKey(path string, key *secretstore.Key) error {
 	err := durable.File{Path: path, Mode: 0o600, Existing: durable.Refuse}.Write(key.Marshal())
 	if errors.Is(err, fs.ErrExist) {
-		if present, err := ReadKey(path); err == nil && *present == *key {
+		if present, err := secretapi.ReadKey(path); err == nil && *present == *key {
 			return nil
 		}
 		return fmt.Errorf("%s already exists; use a new file name", path)
 	}
-	return err
-}
-
-// ReadKey reads a file of export-key.
-func ReadKey(path string) (*secretstore.Key, error) {
-	content, err := cli.ReadInput(path, os.Stdin)
-	if err != nil {
-		return nil, err
-	}
-	key, err := secretstore.ParseKey(content)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return key, nil
-}
-
-// ImportKey gives the masters the data key of their secrets.
-func ImportKey(ctx context.Context, leader cli.Endpoint, key *secretstore.Key) error {
-	_, err := send(ctx, leader, http.MethodPut, secretstore.KeyPath, key.Marshal())
 	return err
 }
 
@@ -149,11 +130,11 @@ func newImportKeyCommand() *cobra.Command {
 		Args:  cli.Arguments(1, 1, "a file from troupe secret export-key"),
 	}
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		key, err := ReadKey(args[0])
+		key, err := secretapi.ReadKey(args[0])
 		if err != nil {
 			return err
 		}
-		if err := ImportKey(command.Context(), leader, key); err != nil {
+		if err := secretapi.ImportKey(command.Context(), leader, key); err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "imported the data key %s\n", key.ID())
@@ -179,7 +160,7 @@ orders again. On a terminal, it asks for confirmation.`,
 				return err
 			}
 		}
-		if _, err := send(command.Context(), leader, http.MethodDelete, secretstore.KeyPath, nil); err != nil {
+		if _, err := secretapi.Send(command.Context(), leader, http.MethodDelete, secretstore.KeyPath, nil); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintln(command.OutOrStdout(), "replaced the data key; export the new one with `sudo troupe secret export-key FILE`")

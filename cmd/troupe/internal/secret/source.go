@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -17,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 )
 
 // source contains the flags that select the value of a secret. None contains the value itself, which would be visible in
@@ -44,7 +44,7 @@ func (s source) read(command *cobra.Command, name string) ([]byte, error) {
 		return nil, fmt.Errorf("the value exceeds the limit of %d KB", secretstore.MaxValueBytes>>10)
 	case *s.file == "" || *s.registry != "":
 		// An empty input usually comes from an unset variable or a failed command, and would break the apps.
-		if value = withoutLineEnd(value); len(value) == 0 {
+		if value = secretapi.WithoutLineEnd(value); len(value) == 0 {
 			return nil, errors.New("the value is empty; to store that, use --file with an empty file")
 		}
 	}
@@ -67,60 +67,9 @@ func (s source) input(command *cobra.Command, name string) ([]byte, error) {
 		defer file.Close()
 		input = file
 	} else if file, isFile := input.(*os.File); isFile && *s.file == "" && term.IsTerminal(int(file.Fd())) {
-		return prompt(command, int(file.Fd()), "Value of "+name)
+		return secretapi.Prompt(command, int(file.Fd()), "Value of "+name)
 	}
 	return io.ReadAll(io.LimitReader(input, secretstore.MaxValueBytes+1))
-}
-
-// ReadLine reads a secret line from standard input. On a terminal, it prompts for it and doesn't show it.
-func ReadLine(command *cobra.Command, what string) (string, error) {
-	var value []byte
-	var err error
-	if file, isFile := command.InOrStdin().(*os.File); isFile && term.IsTerminal(int(file.Fd())) {
-		value, err = prompt(command, int(file.Fd()), "Enter the "+what)
-	} else {
-		value, err = io.ReadAll(io.LimitReader(command.InOrStdin(), secretstore.MaxValueBytes))
-	}
-	if err != nil {
-		return "", fmt.Errorf("read the %s: %w", what, err)
-	}
-	if value = withoutLineEnd(value); len(value) == 0 || bytes.ContainsAny(value, "\r\n") {
-		return "", fmt.Errorf("expected one line with the %s on standard input", what)
-	}
-	return string(value), nil
-}
-
-// prompt reads a line from a terminal without showing it.
-func prompt(command *cobra.Command, terminal int, question string) (value []byte, err error) {
-	state, err := term.GetState(terminal)
-	if err != nil {
-		return nil, err
-	}
-	fmt.Fprintf(command.ErrOrStderr(), "%s: ", question)
-	defer fmt.Fprintln(command.ErrOrStderr())
-	type line struct {
-		value []byte
-		err   error
-	}
-	typed := make(chan line, 1)
-	go func() {
-		value, err := term.ReadPassword(terminal)
-		typed <- line{value, err}
-	}()
-	select {
-	case got := <-typed:
-		return got.value, got.err
-	case <-command.Context().Done(): // Without this, the terminal would stay silent after Ctrl-C.
-		return nil, errors.Join(command.Context().Err(), term.Restore(terminal, state))
-	}
-}
-
-// withoutLineEnd removes the end of a single line of text, such as a password. Keys and binary data need all their bytes.
-func withoutLineEnd(value []byte) []byte {
-	if line, found := bytes.CutSuffix(value, []byte("\n")); found && utf8.Valid(line) && !bytes.ContainsAny(line, "\n\x00") {
-		return bytes.TrimSuffix(line, []byte("\r"))
-	}
-	return value
 }
 
 // unusualEncoding describes the encodings that editors and shells on Windows produce; empty for others.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 	"github.com/troupe-project/troupe/messages/calls"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )

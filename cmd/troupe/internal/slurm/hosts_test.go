@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 )
 
 func TestUnreachableHostIsDown(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
@@ -32,14 +31,14 @@ const (
 
 // newSessionCommand returns a `troupe exec` that stays connected during the grace period of the job in which it runs, and
 // waits for a failover before it starts. Its arguments are --tty=BOOL FRAMEWORK TASK -- COMMAND.
-func newSessionCommand() *cobra.Command {
+func newSessionCommand(tasks func() []*cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use: sessionCommand, Short: "Run a command in a task for srun", Hidden: true, DisableFlagParsing: true,
 		RunE: func(command *cobra.Command, line []string) error {
 			signal.Ignore(syscall.SIGTERM)
 			keepContexts()
 			for began := time.Now(); ; {
-				err := runSession(command.Context(), line)
+				err := runSession(command.Context(), tasks(), line)
 				switch outage, is := errors.AsType[sandbox.AgentOutage](err); {
 				case errors.As(err, new(sandbox.LookupFailure)) && len(line) > 2 && time.Since(began) < startTimeout:
 					if !sleep.For(command.Context(), time.Second) {
@@ -62,9 +61,9 @@ func newSessionCommand() *cobra.Command {
 	}
 }
 
-func runSession(ctx context.Context, line []string) error {
+func runSession(ctx context.Context, tasks []*cobra.Command, line []string) error {
 	root := &cobra.Command{Use: "troupe", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(tasks.Commands()...)
+	root.AddCommand(tasks...)
 	root.SetArgs(append([]string{"exec"}, line...))
 	return root.ExecuteContext(ctx)
 }

@@ -19,9 +19,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -92,15 +91,16 @@ const configVariable = "TROUPE_BATCH_CONFIG_HOME"
 
 // keepContexts uses the contexts of the enclosing job, or else passes the present ones on to child processes.
 func keepContexts() {
-	userfile.PinConfigDir(os.Getenv(configVariable))
-	if dir, err := userfile.ConfigDir(); err == nil {
+	cli.PinConfigDir(os.Getenv(configVariable))
+	if dir, err := cli.ConfigDir(); err == nil {
 		os.Setenv(configVariable, dir)
 	}
 }
 
-// Commands returns subcommands of `troupe batch`: env, and hidden ones for Slurm's commands.
-func Commands() []*cobra.Command {
-	all := []*cobra.Command{newEnvCommand(), newSessionCommand()}
+// Commands returns subcommands of `troupe batch`: env, and hidden ones for Slurm's commands. tasks returns new instances of the
+// commands for tasks, of which srun needs exec.
+func Commands(tasks func() []*cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{newEnvCommand(), newSessionCommand(tasks)}
 	for _, p := range programs() {
 		command := &cobra.Command{Use: p.name, Short: p.short, Hidden: true, DisableFlagParsing: true, RunE: p.run}
 		if p.onlyReads {

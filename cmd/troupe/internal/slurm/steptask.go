@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/batchjobs"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/text"
 )

@@ -1,3 +1,4 @@
+// Package snapshot contains the command `troupe snapshot`.
 package snapshot
 
 import (
@@ -14,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -57,8 +59,8 @@ func pauseOf(one *snapshots.Snapshot) string {
 
 var columns = []cli.Column[*snapshots.Snapshot]{
 	{Name: "ID", Text: (*snapshots.Snapshot).GetId},
-	{Name: "VOLUME", Text: func(one *snapshots.Snapshot) string { return nameOf(one.Volume) }},
-	{Name: "TIME", Text: timeOf},
+	{Name: "VOLUME", Text: func(one *snapshots.Snapshot) string { return snapshotapi.NameOf(one.Volume) }},
+	{Name: "TIME", Text: snapshotapi.TimeOf},
 	{Name: "SIZE", Text: func(one *snapshots.Snapshot) string { return units.FormatSize(one.Bytes) }, Right: true},
 	{Name: "PAUSE", Text: pauseOf, Right: true},
 	{Name: "HOST", Text: (*snapshots.Snapshot).GetHost},
@@ -86,7 +88,7 @@ func newListCommand() *cobra.Command {
 			return err
 		}
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			status, err := Status(ctx, leader)
+			status, err := snapshotapi.Status(ctx, leader)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -117,7 +119,7 @@ func selectVolume(notes io.Writer, all []*snapshots.Snapshot, volume string) []*
 	for _, one := range all {
 		byVolume[one.Volume] = append(byVolume[one.Volume], one)
 	}
-	if volume == "/"+nameOf("") && byVolume[volume] == nil {
+	if volume == "/"+snapshotapi.NameOf("") && byVolume[volume] == nil {
 		return byVolume[""]
 	}
 	if delete(byVolume, ""); byVolume[volume] == nil {
@@ -146,7 +148,7 @@ masters. These snapshots are kept until "troupe snapshot delete".`,
 
 // create takes snapshots, and prints each of them with its pause or failure.
 func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateSnapshots) error {
-	status, err := Status(command.Context(), leader)
+	status, err := snapshotapi.Status(command.Context(), leader)
 	if err != nil {
 		return err
 	}
@@ -157,12 +159,12 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 		}
 		return "taking snapshots"
 	})
-	outcome, err := request(command.Context(), leader, "create", body)
+	outcome, err := snapshotapi.Request(command.Context(), leader, "create", body)
 	end()
 	for _, one := range outcome.Snapshots {
-		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", Describe(one), units.FormatSize(one.AddedBytes), pauseOf(one))
-		if former, err := Choose(status, one.Volume, "latest"); err == nil {
-			if text := Shrinking([]*snapshots.Snapshot{former}, one); text != "" {
+		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", snapshotapi.Describe(one), units.FormatSize(one.AddedBytes), pauseOf(one))
+		if former, err := snapshotapi.Choose(status, one.Volume, "latest"); err == nil {
+			if text := snapshotapi.Shrinking([]*snapshots.Snapshot{former}, one); text != "" {
 				fmt.Fprintln(command.ErrOrStderr(), "warning:", text)
 			}
 		}
@@ -175,7 +177,7 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 		if slices.ContainsFunc(outcome.Snapshots, func(one *snapshots.Snapshot) bool { return one.Volume == failure.Volume }) {
 			verdict = " was saved in part: "
 		}
-		err = errors.Join(err, errors.New(cli.Printable(nameOf(failure.Volume)+verdict+failure.Error)))
+		err = errors.Join(err, errors.New(cli.Printable(snapshotapi.NameOf(failure.Volume)+verdict+failure.Error)))
 	}
 	return err
 }
@@ -189,7 +191,7 @@ func newDeleteCommand() *cobra.Command {
 	}
 	yes := command.Flags().BoolP("yes", "y", false, "don't ask for confirmation")
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		status, err := Status(command.Context(), leader)
+		status, err := snapshotapi.Status(command.Context(), leader)
 		if err != nil {
 			return err
 		}
@@ -198,13 +200,13 @@ func newDeleteCommand() *cobra.Command {
 			return cli.NotFound(fmt.Errorf("there is no snapshot %q; see `troupe snapshot list`", args[0]))
 		}
 		if !*yes {
-			if err := terminal.Confirm("Delete the " + Describe(status.Snapshots[at]) + "?"); err != nil {
+			if err := terminal.Confirm("Delete the " + snapshotapi.Describe(status.Snapshots[at]) + "?"); err != nil {
 				return err
 			}
 		}
 		defer cli.ShowActivity(func() string { return "waiting for the repository" })()
-		if _, err = request(command.Context(), leader, "delete", &snapshots.DeleteSnapshot{Id: args[0]}); err == nil {
-			_, err = fmt.Fprintln(command.OutOrStdout(), "deleted the", Describe(status.Snapshots[at]))
+		if _, err = snapshotapi.Request(command.Context(), leader, "delete", &snapshots.DeleteSnapshot{Id: args[0]}); err == nil {
+			_, err = fmt.Fprintln(command.OutOrStdout(), "deleted the", snapshotapi.Describe(status.Snapshots[at]))
 		}
 		return err
 	})
@@ -220,11 +222,11 @@ func newCheckCommand() *cobra.Command {
 	}
 	all := command.Flags().Bool("all", false, "read all data")
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
-		if _, err := Status(command.Context(), leader); err != nil {
+		if _, err := snapshotapi.Status(command.Context(), leader); err != nil {
 			return err
 		}
 		end := cli.ShowActivity(func() string { return "checking the repository" })
-		outcome, err := request(command.Context(), leader, "check", &snapshots.CheckRepository{All: *all})
+		outcome, err := snapshotapi.Request(command.Context(), leader, "check", &snapshots.CheckRepository{All: *all})
 		if end(); err == nil {
 			_, err = fmt.Fprintf(command.OutOrStdout(), "no damage found; read part %d of %d of the data\n", outcome.Part, outcome.Parts)
 		}
@@ -242,11 +244,11 @@ snapshot has failed to write to the target.`,
 		Args: cli.NoArguments,
 	}
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
-		if _, err := Status(command.Context(), leader); err != nil {
+		if _, err := snapshotapi.Status(command.Context(), leader); err != nil {
 			return err
 		}
 		end := cli.ShowActivity(func() string { return "pruning the repository" })
-		outcome, err := request(command.Context(), leader, "prune", &snapshots.PruneRepository{})
+		outcome, err := snapshotapi.Request(command.Context(), leader, "prune", &snapshots.PruneRepository{})
 		if end(); err != nil {
 			return err
 		}
@@ -269,10 +271,10 @@ rolled back. No files or snapshots are changed.`,
 		if err != nil {
 			return err
 		}
-		if _, err := Status(command.Context(), leader); err != nil {
+		if _, err := snapshotapi.Status(command.Context(), leader); err != nil {
 			return err
 		}
-		if _, err = request(command.Context(), leader, "accept", &snapshots.AcceptVolume{Volume: volume}); err == nil {
+		if _, err = snapshotapi.Request(command.Context(), leader, "accept", &snapshots.AcceptVolume{Volume: volume}); err == nil {
 			_, err = fmt.Fprintln(command.OutOrStdout(), "accepted the present files of", cli.Printable(volume))
 		}
 		return err

@@ -3,6 +3,9 @@ package snapshot
 import (
 	"cmp"
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -62,7 +66,7 @@ snapshots after the masters are lost.`,
 		if err := cmp.Or(readCredentials(target, *environment, *key, *hosts), restic.CheckTarget(target)); err != nil {
 			return cli.UsageError{Err: err}
 		}
-		next := &Kit{Target: target}
+		next := &snapshotapi.Kit{Target: target}
 		if next.DataKey, err = keys.Read(command, leader, *own); err != nil {
 			return err
 		}
@@ -73,11 +77,12 @@ snapshots after the masters are lost.`,
 }
 
 // setUp writes a new kit before anything is encrypted for it. It replaces one only after the new credentials have worked.
-func setUp(command *cobra.Command, leader cli.Endpoint, keys DataKeys, settings *snapshots.Settings, kit *Kit, path string) error {
-	former, err := ReadKit(path)
+func setUp(command *cobra.Command, leader cli.Endpoint, keys DataKeys,
+	settings *snapshots.Settings, kit *snapshotapi.Kit, path string) error {
+	former, err := snapshotapi.ReadKit(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := kit.write(path); err != nil {
+		if err := kit.Write(path); err != nil {
 			return err
 		}
 	case err != nil:
@@ -87,20 +92,20 @@ func setUp(command *cobra.Command, leader cli.Endpoint, keys DataKeys, settings 
 	}
 	before := &snapshots.Status{}
 	_ = leader.Get(command.Context(), snapshots.Path, before) // It is only needed for a warning.
-	outcome, err := Configure(command.Context(), leader, &snapshots.Setup{Settings: settings, Target: kit.Target})
+	outcome, err := snapshotapi.Configure(command.Context(), leader, &snapshots.Setup{Settings: settings, Target: kit.Target})
 	if err != nil {
 		if former == nil && cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused { // After other errors, the setup may have succeeded.
 			os.Remove(path)
 		}
 		return err
 	}
-	if err := cmp.Or(kit.write(path), keys.MarkExported(command.Context(), leader, kit.DataKey)); err != nil {
+	if err := cmp.Or(kit.Write(path), keys.MarkExported(command.Context(), leader, kit.DataKey)); err != nil {
 		return fmt.Errorf("%w; repeat the command", err)
 	}
 	fmt.Fprintf(command.OutOrStdout(), "%s: reached from %s\n%s: copy this kit to a safe place outside the cluster\n",
 		snapshots.Redact(kit.Target.Repository), cli.Printable(listHosts(outcome.Hosts)), path)
 	if len(before.Snapshots) > 0 {
-		if after, err := Status(command.Context(), leader); err == nil { // Otherwise the next step fails.
+		if after, err := snapshotapi.Status(command.Context(), leader); err == nil { // Otherwise the next step fails.
 			warnOfUnlisted(command.ErrOrStderr(), before, after)
 		}
 	}
@@ -171,4 +176,11 @@ func listHosts(hostnames []string) string {
 		named[i] = target.Host(hostname)
 	}
 	return strings.Join(named, ", ")
+}
+
+// passwordOf derives the repository's password, so that a running cluster can replace a lost kit. It doesn't reveal the key.
+func passwordOf(key *secretstore.Key) string {
+	code := hmac.New(sha256.New, key[:])
+	code.Write([]byte("troupe snapshots 1"))
+	return hex.EncodeToString(code.Sum(nil))
 }

@@ -2,24 +2,17 @@ package volumes
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -41,7 +34,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 	set := flags.On(command.Flags())
 	c := defineClient(set)
 	maxPause := set.Duration("max_pause", namedvolume.DefaultPause, "longest time for which tasks are paused; with 0secs, a volume in use is refused")
-	command.ValidArgsFunction = c.complete
+	command.ValidArgsFunction = c.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out, file := command.Context(), command.OutOrStdout(), args[1]
 		if file == "-" && cli.IsScreen(out) {
@@ -57,9 +50,9 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		if err := confirmOverwrite(command.ErrOrStderr(), file, volume.Name); err != nil {
 			return err
 		}
-		scheduled, _ := c.jobsByVolume(ctx) // Without the jobs, their warnings are omitted.
-		c.warnOfHostPaths(ctx, command.ErrOrStderr(), scheduled, volume)
-		response, err := c.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
+		scheduled, _ := jobsByVolume(ctx, c) // Without the jobs, their warnings are omitted.
+		warnOfHostPaths(ctx, c, command.ErrOrStderr(), scheduled, volume)
+		response, err := c.Transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
@@ -72,7 +65,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		}
 		pause := response.Header.Get(namedvolume.PauseHeader)
 		if pause != "" {
-			c.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "separate archives of running apps are useless; take snapshots, or scale the apps to 0 first")
+			warnOfOtherVolumes(ctx, c, command.ErrOrStderr(), volume, "separate archives of running apps are useless; take snapshots, or scale the apps to 0 first")
 		}
 		archive, err := checkEmpty(command.ErrOrStderr(), response.Body, file, volume.Name)
 		if err != nil {
@@ -137,39 +130,4 @@ func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 		return nil
 	})
 	return size, err
-}
-
-// transfer reads or writes the archive of a volume on its agent. It takes as long as the size requires.
-func (c client) transfer(ctx context.Context, volume marathonapi.Volume, method string, query url.Values, archive io.Reader) (*http.Response, error) {
-	if !volume.Available {
-		return nil, cli.NotRunning(errors.New(cli.Printable(cmp.Or(volume.Problem, "volume "+volume.ID+" is on "+target.Host(volume.Host)+", which is not available"))))
-	}
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	agent, err := leader.AgentOf(ctx, cli.TaskState{AgentID: volume.AgentID})
-	if err != nil {
-		return nil, fmt.Errorf("find the agent on %s: %w", cli.Printable(volume.Host), err)
-	}
-	query.Set("id", volume.PersistenceID)
-	path := "/volume-archive?" + query.Encode()
-	response, err := builtin.Agent(agent, http.Header{"Accept-Encoding": {"identity"}}).Open(ctx, method, path, archive)
-	refused := rest.Refusal(err)
-	if err == nil {
-		return response, nil
-	} else if refused == nil {
-		return nil, fmt.Errorf("transfer the archive to or from agent %s: %w", agent.Address, errors.Unwrap(err))
-	}
-	reason := refused.Text()
-	if rest.CodeOf(err) == calls.CodeVolumeInUse {
-		reason += "; wait for its job, or stop its app"
-		if len(volume.Apps) > 0 {
-			reason += " with `troupe app scale " + volume.Apps[0] + " 0`"
-		}
-	}
-	if err = errors.New(cli.Printable(volume.Name + ": " + reason)); refused.StatusCode < http.StatusInternalServerError {
-		err = cli.Refused(err)
-	}
-	return nil, err
 }

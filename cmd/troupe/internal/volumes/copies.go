@@ -12,9 +12,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
 
 func newUseCommand() *cobra.Command {
@@ -33,13 +33,13 @@ is refused. An orphaned volume is given back to its app.`,
 	c := defineClient(flags.On(command.Flags()))
 	host := command.Flags().String("host", "", "host of the copy, or the ID of its agent; optional with @GENERATION")
 	generation := command.Flags().Uint16("generation", 0, "generation of the copy, if the host has several")
-	command.ValidArgsFunction = c.complete
+	command.ValidArgsFunction = c.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out := command.Context(), command.OutOrStdout()
 		if *host == "" && !strings.Contains(args[0], "@") {
 			return cli.UsageError{Err: errors.New("flag --host is required; `troupe volume list` shows the copies")}
 		}
-		volume, err := c.UseVolume(ctx, args[0], c.listedHost(ctx, *host), int(*generation))
+		volume, err := c.UseVolume(ctx, args[0], listedHost(ctx, c, *host), int(*generation))
 		if err == nil && (volume.State == "orphaned" || volume.State == "reclaimed") {
 			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, but not in use yet. The next instance that is added starts on it; "+
 				"running instances keep their own volumes, also when they restart. To exchange the volume of an app with one instance, "+
@@ -47,7 +47,7 @@ is refused. An orphaned volume is given back to its app.`,
 			return err
 		}
 		if err == nil {
-			volume, err = c.awaitRecord(ctx, volume)
+			volume, err = c.AwaitRecord(ctx, volume)
 		}
 		if err != nil {
 			return cli.ForScripts(err)
@@ -55,23 +55,10 @@ is refused. An orphaned volume is given back to its app.`,
 		fmt.Fprintln(out, volume)
 		all, _ := c.Volumes(ctx) // printKept reports this error.
 		warnOfOtherMembers(command.ErrOrStderr(), volume, all)
-		c.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "keep the apps at 0 instances until you have chosen the matching copy of each")
-		return c.printKept(ctx, out, volume.Name)
+		warnOfOtherVolumes(ctx, c, command.ErrOrStderr(), volume, "keep the apps at 0 instances until you have chosen the matching copy of each")
+		return printKept(ctx, c, out, volume.Name)
 	}
 	return command
-}
-
-// awaitRecord waits until the disk of a chosen copy has recorded the choice, so that an older backup can't undo it.
-func (c client) awaitRecord(ctx context.Context, chosen marathonapi.Volume) (marathonapi.Volume, error) {
-	volume, err := c.awaitVolume(ctx, chosen, func(v marathonapi.Volume) bool { return v.Available || v.PersistenceID != chosen.PersistenceID })
-	if err == nil && volume.PersistenceID != chosen.PersistenceID {
-		return volume, errors.New(cli.Printable("another generation of " + chosen.Name + " has been chosen in the meantime; see `troupe volume list`"))
-	}
-	if err != nil {
-		err = fmt.Errorf("%w\n%s has already been switched to generation %d. `troupe volume list` shows the former ones, and `troupe volume use` returns to one",
-			err, cli.Printable(chosen.Name), chosen.Generation)
-	}
-	return volume, err
 }
 
 func newPruneCommand() *cobra.Command {
@@ -84,28 +71,28 @@ The replaced generations of a volume that is missing, not ready or still empty a
 orphaned volumes of an app that is waiting, or has no other volume on a connected host.`,
 		Args: cli.NoArguments,
 	}
-	c, yes := defineClient(flags.On(command.Flags())), volumeflag.DefineYes(command)
+	c, yes := defineClient(flags.On(command.Flags())), cli.DefineYesForVolumes(command)
 	command.RunE = func(command *cobra.Command, _ []string) error {
-		return cli.ForScripts(c.prune(command.Context(), command.OutOrStdout(), *yes))
+		return cli.ForScripts(pruneVolumes(command.Context(), c, command.OutOrStdout(), *yes))
 	}
 	return command
 }
 
-func (c client) prune(ctx context.Context, out io.Writer, yes bool) error {
-	volumes, err := c.Volumes(ctx)
+func pruneVolumes(ctx context.Context, c volumes.Client, out io.Writer, yes bool) error {
+	found, err := c.Volumes(ctx)
 	if err != nil {
 		return err
 	}
 	var unused []marathonapi.Volume
-	for _, v := range volumes {
-		at := slices.IndexFunc(volumes, func(other marathonapi.Volume) bool { return other.Name == v.Name && other.IsCurrent() })
+	for _, v := range found {
+		at := slices.IndexFunc(found, func(other marathonapi.Volume) bool { return other.Name == v.Name && other.IsCurrent() })
 		switch {
 		case !v.IsKept() && v.State != "orphaned":
 		case at < 0 && v.IsKept():
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" has no current generation; `troupe volume delete "+v.ID+"` deletes it"))
-		case at >= 0 && volumes[at].State != "ready":
+		case at >= 0 && found[at].State != "ready":
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))
-		case at >= 0 && (v.LastUsedAt != "" || v.Restored) && volumes[at].LastUsedAt == "" && !volumes[at].Restored:
+		case at >= 0 && (v.LastUsedAt != "" || v.Restored) && found[at].LastUsedAt == "" && !found[at].Restored:
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is still empty"))
 		case len(v.Apps) > 0:
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because the app "+v.Apps[0]+" may be waiting for it"))
@@ -139,7 +126,7 @@ func (c client) prune(ctx context.Context, out io.Writer, yes bool) error {
 			failure = errors.New(cli.Printable(v.ID + " is kept, because it has changed"))
 		}
 		if failure == nil {
-			failure = c.destroyVolume(ctx, out, now)
+			failure = destroyVolume(ctx, c, out, now)
 		}
 		err = errors.Join(err, failure)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -41,35 +42,35 @@ func (b beforeRestore) memberVolumes(name string) (names []string) {
 
 // restoreMember restores volumes of a member while the other members run, and switches to all of them at once. It asks the user if Marathon
 // requires a confirmation.
-func (c client) restoreMember(ctx context.Context, names []string, settings marathonapi.VolumeSettings, archive io.Reader, yes bool) ([]marathonapi.Volume, error) {
+func restoreMember(ctx context.Context, c volumes.Client, names []string, settings marathonapi.VolumeSettings, archive io.Reader, yes bool) ([]marathonapi.Volume, error) {
 	settings.Confirmed = yes
-	volumes, err := c.restoreOnline(ctx, names, settings, archive)
+	found, err := restoreOnline(ctx, c, names, settings, archive)
 	if rest.CodeOf(err) != calls.CodeUnconfirmed {
-		return volumes, err
+		return found, err
 	}
 	if !terminal.IsAttended() {
-		return volumes, fmt.Errorf("%w, or confirm with --yes", err)
+		return found, fmt.Errorf("%w, or confirm with --yes", err)
 	}
 	if err := terminal.Confirm(cli.Printable(err.Error()) + ".\nReplace the member anyway?"); err != nil {
-		return volumes, err
+		return found, err
 	}
-	return c.restoreMember(ctx, names, settings, archive, true)
+	return restoreMember(ctx, c, names, settings, archive, true)
 }
 
 // restoreOnline replaces volumes that can be in use. Marathon stops their instances for the switch.
-func (c client) restoreOnline(ctx context.Context, names []string, settings marathonapi.VolumeSettings, archive io.Reader) ([]marathonapi.Volume, error) {
+func restoreOnline(ctx context.Context, c volumes.Client, names []string, settings marathonapi.VolumeSettings, archive io.Reader) ([]marathonapi.Volume, error) {
 	var filled []marathonapi.Volume
 	for _, name := range names {
-		volume, err := c.fillFromArchive(ctx, c.BeginOnlineRestore, name, settings, archive)
+		volume, err := c.FillFromArchive(ctx, c.BeginOnlineRestore, name, settings, archive)
 		if err != nil {
 			for _, earlier := range filled {
-				c.abandon(ctx, earlier.ID)
+				c.Abandon(ctx, earlier.ID)
 			}
 			return nil, err
 		}
 		filled, settings.Host = append(filled, volume), volume.AgentID // One task mounts all of them.
 	}
-	return c.switchTo(ctx, filled)
+	return c.SwitchTo(ctx, filled)
 }
 
 // chooseMember returns the volume whose snapshot restores a whole set. Among the members' volumes for the same mount as name, it is that
@@ -86,7 +87,7 @@ func chooseMember(status *snapshots.Status, users restoreplan.Definitions, name,
 }
 
 // withEmptied appends the volumes that Marathon has emptied during the restore of a set. These include the volumes of removed members.
-func (c client) withEmptied(ctx context.Context, before beforeRestore, restored []marathonapi.Volume) ([]marathonapi.Volume, error) {
+func withEmptied(ctx context.Context, c volumes.Client, before beforeRestore, restored []marathonapi.Volume) ([]marathonapi.Volume, error) {
 	all, err := c.Volumes(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w\n%s is restored, and the other members are emptied; see `troupe volume list`", err, cli.Printable(restored[0].Name))

@@ -12,7 +12,8 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/chronos"
@@ -105,13 +106,13 @@ func checkEmpty(warnings io.Writer, archive io.Reader, name, volume string) (io.
 
 // checkTarget prints a note if a restore creates a volume. If it gives an existing one the files of another, it asks on a terminal,
 // and otherwise prints a warning. The archive can be nil.
-func (c client) checkTarget(ctx context.Context, out io.Writer, name string, archive io.Reader) error {
-	volumes, err := c.Volumes(ctx)
+func checkTarget(ctx context.Context, c volumes.Client, out io.Writer, name string, archive io.Reader) error {
+	found, err := c.Volumes(ctx)
 	if err != nil || strings.Contains(name, "@") {
 		return nil // The restore reports the error.
 	}
-	if !slices.ContainsFunc(volumes, func(v marathonapi.Volume) bool { return v.Name == name }) {
-		fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similarVolume(name, volumes)))
+	if !slices.ContainsFunc(found, func(v marathonapi.Volume) bool { return v.Name == name }) {
+		fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similarVolume(name, found)))
 		return nil
 	}
 	file, isFile := archive.(io.ReaderAt)
@@ -149,7 +150,7 @@ func similarVolume(name string, volumes []marathonapi.Volume) string {
 
 // warnOfPlacement names what can keep the apps of a restored volume from starting on its host. The restore has succeeded, so
 // failed requests are ignored.
-func (c client) warnOfPlacement(ctx context.Context, warnings io.Writer, restored marathonapi.Volume) {
+func warnOfPlacement(ctx context.Context, c volumes.Client, warnings io.Writer, restored marathonapi.Volume) {
 	all, _ := c.Volumes(ctx)
 	for _, id := range restored.Apps {
 		for _, other := range all {
@@ -164,7 +165,7 @@ func (c client) warnOfPlacement(ctx context.Context, warnings io.Writer, restore
 }
 
 // warnOfOtherVolumes names the other volumes of a volume's apps, for a command that treats only this one. Without the list, it prints nothing.
-func (c client) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volume marathonapi.Volume, advice string) {
+func warnOfOtherVolumes(ctx context.Context, c volumes.Client, warnings io.Writer, volume marathonapi.Volume, advice string) {
 	all, _ := c.Volumes(ctx)
 	var names []string
 	for _, other := range all {
@@ -181,9 +182,9 @@ func (c client) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volu
 
 // warnOfHostPaths names each path of the host to which an app or a job of the volumes writes, because archives and moves leave it out.
 // The volume that keeps a Compose service on its host even has no files at all. The result reports whether there is such a path.
-func (c client) warnOfHostPaths(ctx context.Context, warnings io.Writer, scheduled map[string][]*chronos.JobStatus, volumes ...marathonapi.Volume) bool {
+func warnOfHostPaths(ctx context.Context, c volumes.Client, warnings io.Writer, scheduled map[string][]*chronos.JobStatus, found ...marathonapi.Volume) bool {
 	warned := map[[2]string]bool{}
-	for _, volume := range volumes {
+	for _, volume := range found {
 		warn := func(writer, hostPath, mode string) {
 			if source := namedvolume.WrittenHostPath(hostPath, mode); path.IsAbs(source) && !warned[[2]string{writer, source}] {
 				warned[[2]string{writer, source}] = true
@@ -207,7 +208,7 @@ func (c client) warnOfHostPaths(ctx context.Context, warnings io.Writer, schedul
 }
 
 // jobsByVolume is jobs.ByVolume for warnings, which must not delay a command for long.
-func (c client) jobsByVolume(ctx context.Context) (map[string][]*chronos.JobStatus, error) {
+func jobsByVolume(ctx context.Context, c volumes.Client) (map[string][]*chronos.JobStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
 	return jobs.ByVolume(ctx, c.Cluster)

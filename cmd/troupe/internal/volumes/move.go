@@ -12,14 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -44,18 +43,18 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 	yes := command.Flags().BoolP("yes", "y", false, "don't ask before an app or a job leaves files on its host")
 	detach := set.Bool("detach", false, "don't wait for the move")
 	timeout := set.Duration("timeout", 10*time.Minute, "how long to wait for the apps without progress after the move; 0: no limit")
-	command.ValidArgsFunction = c.complete
+	command.ValidArgsFunction = c.Complete
 	command.RunE = func(command *cobra.Command, names []string) error {
 		ctx, out, warnings := command.Context(), command.OutOrStdout(), command.ErrOrStderr()
-		*host = c.listedHost(ctx, *host)
-		if err := c.checkHost(ctx, *host); err != nil {
+		*host = listedHost(ctx, c, *host)
+		if err := checkHost(ctx, c, *host); err != nil {
 			return cli.ForScripts(err)
 		}
 		volumes, err := c.MoveVolumes(ctx, names, *host, true)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		if c.warnOfMoves(ctx, warnings, volumes) && !*check && !*yes {
+		if warnOfMoves(ctx, c, warnings, volumes) && !*check && !*yes {
 			if err := terminal.Confirm("Move without these files?"); err != nil {
 				return err
 			}
@@ -63,7 +62,7 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 		c.NoteLostAddresses(ctx, warnings, leavingApps(volumes))
 		var before beforeRestore
 		if !*check {
-			if before, err = c.readBeforeRestore(ctx); err != nil {
+			if before, err = readBeforeRestore(ctx, c); err != nil {
 				return cli.ForScripts(err)
 			}
 			before.isMove = true
@@ -77,7 +76,7 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 		if *check || *detach {
 			return nil
 		}
-		return cli.ForScripts(c.followMoves(ctx, *timeout, out, warnings, before, volumes))
+		return cli.ForScripts(followMoves(ctx, c, *timeout, out, warnings, before, volumes))
 	}
 	return command
 }
@@ -112,9 +111,9 @@ func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
 }
 
 // warnOfMoves names the runs that planned moves interrupt, and the paths of the host that stay behind. It reports whether there are such paths.
-func (c client) warnOfMoves(ctx context.Context, warnings io.Writer, planned []marathonapi.Volume) bool {
+func warnOfMoves(ctx context.Context, c volumes.Client, warnings io.Writer, planned []marathonapi.Volume) bool {
 	moving := slices.DeleteFunc(slices.Clone(planned), func(v marathonapi.Volume) bool { return !isPlanned(v) })
-	scheduled, err := c.jobsByVolume(ctx)
+	scheduled, err := jobsByVolume(ctx, c)
 	if err != nil {
 		fmt.Fprintln(warnings, cli.Printable("warning: can't check whether jobs leave files on their host: "+err.Error()))
 	}
@@ -127,33 +126,33 @@ func (c client) warnOfMoves(ctx context.Context, warnings io.Writer, planned []m
 			}
 		}
 	}
-	return c.warnOfHostPaths(ctx, warnings, scheduled, moving...)
+	return warnOfHostPaths(ctx, c, warnings, scheduled, moving...)
 }
 
 // followMoves waits until all moves have ended. It then waits for the apps of the volumes that have moved.
-func (c client) followMoves(ctx context.Context, timeout time.Duration, out, warnings io.Writer, before beforeRestore, volumes []marathonapi.Volume) (failed error) {
+func followMoves(ctx context.Context, c volumes.Client, timeout time.Duration, out, warnings io.Writer, before beforeRestore, found []marathonapi.Volume) (failed error) {
 	var moved []marathonapi.Volume
-	for _, volume := range slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return v.Move == nil }) {
-		now, err := c.awaitMove(ctx, volume)
+	for _, volume := range slices.DeleteFunc(found, func(v marathonapi.Volume) bool { return v.Move == nil }) {
+		now, err := awaitMove(ctx, c, volume)
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w\nThe move continues; repeat the command to follow it", err)
 		} else if err == nil {
 			fmt.Fprintln(out, cli.Printable(now.String()))
 			moved = append(moved, now)
 		}
-		failed = errors.Join(failed, err, c.printKept(ctx, out, volume.Name))
+		failed = errors.Join(failed, err, printKept(ctx, c, out, volume.Name))
 	}
 	for len(moved) > 0 { // awaitUsers expects the volumes of one host.
 		agent := moved[0].AgentID
 		onAgent := slices.DeleteFunc(slices.Clone(moved), func(v marathonapi.Volume) bool { return v.AgentID != agent })
 		moved = slices.DeleteFunc(moved, func(v marathonapi.Volume) bool { return v.AgentID == agent })
-		failed = errors.Join(failed, c.awaitUsers(ctx, timeout, out, warnings, before, onAgent))
+		failed = errors.Join(failed, awaitUsers(ctx, c, timeout, out, warnings, before, onAgent))
 	}
 	return failed
 }
 
 // awaitMove waits for the move of a volume, and returns the new generation. It keeps waiting during a failover of Marathon.
-func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marathonapi.Volume, error) {
+func awaitMove(ctx context.Context, c volumes.Client, volume marathonapi.Volume) (marathonapi.Volume, error) {
 	var activity atomic.Pointer[string]
 	activity.Store(&volume.Move.Text)
 	defer cli.ShowActivity(func() string { return cli.Printable(volume.Name + ": " + *activity.Load()) })()
@@ -178,7 +177,7 @@ func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marat
 			}
 			activity.Store(&move.Text)
 		}
-		if err != nil && time.Since(progressed) > volumeTimeout {
+		if err != nil && time.Since(progressed) > volumes.VolumeTimeout {
 			return now, fmt.Errorf("%w\nThe move may still finish; repeat the command to follow it", err)
 		}
 	}
@@ -194,22 +193,9 @@ func moveBackAdvice(before []marathonapi.Volume, moved marathonapi.Volume) strin
 	return advice
 }
 
-// afterMove repeats a request while its volume is being moved.
-func (c client) afterMove(ctx context.Context, request func() (marathonapi.Volume, error)) (marathonapi.Volume, error) {
-	volume, err := request()
-	if rest.CodeOf(err) == calls.CodeVolumeMoving {
-		reason := cli.Printable(err.Error())
-		defer c.showActivity(func() string { return reason })()
-	}
-	for rest.CodeOf(err) == calls.CodeVolumeMoving && sleep.For(ctx, time.Second) {
-		volume, err = request()
-	}
-	return volume, err
-}
-
 // confirmDrop warns and asks if a snapshot is restored on another host although the volume is available. The user probably wants a move,
 // which loses no data.
-func (c client) confirmDrop(ctx context.Context, out io.Writer, name, host string, yes bool) error {
+func confirmDrop(ctx context.Context, c volumes.Client, out io.Writer, name, host string, yes bool) error {
 	current, err := c.Volume(ctx, name)
 	if err != nil || current.State != "ready" || !current.Available || slices.Contains([]string{"", current.Host, current.AgentID}, host) {
 		return nil // The restore reports an error itself.

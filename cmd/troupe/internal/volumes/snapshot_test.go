@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/restoreplan"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -41,15 +42,15 @@ func TestVolumesOfARestore(t *testing.T) {
 		"deleted app":         {nil, "also use /log. Add --together", "/data /log"},
 	} {
 		users := restoreplan.Definitions{}
-		for i, volumes := range c.apps {
+		for i, found := range c.apps {
 			container := &pb.Container{}
-			for volume := range strings.FieldsSeq(volumes) {
+			for volume := range strings.FieldsSeq(found) {
 				container.Volumes = append(container.Volumes, &pb.Volume{Persistent: &pb.PersistentVolume{Name: &volume, Backup: &pb.VolumeBackup{Live: new(volume == "live")}}})
 			}
 			users["/app"+strconv.Itoa(i)] = &pb.App{Container: container}
 		}
 		for options, want := range map[snapshotOptions]string{{}: c.plain, {together: true}: c.together, {alone: true}: "/data"} {
-			restores, err := options.restores(status, users, Restore{Name: "/data", Snapshot: status.Snapshots[0]})
+			restores, err := options.restores(status, users, volumes.Restore{Name: "/data", Snapshot: status.Snapshots[0]})
 			var names []string
 			for _, r := range restores {
 				names = append(names, r.Name)

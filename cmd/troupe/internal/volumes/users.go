@@ -15,8 +15,9 @@ import (
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
@@ -62,7 +63,7 @@ type beforeRestore struct {
 	isMove bool
 }
 
-func (c client) readBeforeRestore(ctx context.Context) (before beforeRestore, err error) {
+func readBeforeRestore(ctx context.Context, c volumes.Client) (before beforeRestore, err error) {
 	before.volumes, _ = c.Volumes(ctx) // The restore reports this error.
 	before.apps, err = builtin.Apps[restoreplan.App](ctx, c.MarathonClient, "")
 	if err == nil && slices.ContainsFunc(before.apps, func(app restoreplan.App) bool { return app.Members != nil }) {
@@ -79,7 +80,7 @@ func (b beforeRestore) wasRunning(id string) bool {
 // awaitUsers waits until the apps of restored volumes run. It returns an error if an app fails, or if an app that was running can't be
 // launched again. The error contains the commands that undo the restore. If an app wasn't running before and still waits, awaitUsers only
 // prints a warning.
-func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warnings io.Writer, before beforeRestore, restored []marathonapi.Volume) error {
+func awaitUsers(ctx context.Context, c volumes.Client, timeout time.Duration, out, warnings io.Writer, before beforeRestore, restored []marathonapi.Volume) error {
 	now, err := c.Volumes(ctx)
 	if err != nil {
 		return err

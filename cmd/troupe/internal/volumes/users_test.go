@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
@@ -27,9 +28,9 @@ func TestAppDisappearsAfterMove(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	c := client{Client: marathonapi.Of(cli.Service{Address: server.Listener.Addr().String()})}
+	c := volumes.Client{Client: marathonapi.Of(cli.Service{Address: server.Listener.Addr().String()})}
 	var out strings.Builder
-	err := c.awaitUsers(t.Context(), 0, &out, &out, beforeRestore{isMove: true}, []marathonapi.Volume{{Name: "/data", Apps: []string{"/pg"}}})
+	err := awaitUsers(t.Context(), c, 0, &out, &out, beforeRestore{isMove: true}, []marathonapi.Volume{{Name: "/data", Apps: []string{"/pg"}}})
 	if err != nil || !strings.Contains(out.String(), "/pg was renamed or deleted") {
 		t.Errorf("got %q, %v", &out, err)
 	}

@@ -1,4 +1,4 @@
-// Package volumes implements `troupe volume`, and the restores that other commands request.
+// Package volumes implements `troupe volume`.
 package volumes
 
 import (
@@ -7,75 +7,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
 
-// client adds the steps of the commands to Marathon's API.
-type client struct {
-	marathonapi.Client
-	// waiting is set if the caller shows the activity of several requests itself. See RestoreLost.
-	waiting func(problem string)
-}
-
-func defineClient(set *flags.Set) client { return client{Client: marathonapi.Define(set)} }
-
-// showActivity is like cli.ShowActivity, but shows nothing if the caller runs several requests concurrently.
-func (c client) showActivity(at func() string) (end func()) {
-	if c.waiting != nil {
-		return func() {}
-	}
-	return cli.ShowActivity(at)
-}
-
-// volumeTimeout is how long commands wait for an agent that creates or deletes a volume.
-const volumeTimeout = time.Minute
-
-// awaitVolume waits until a volume has a state. After the timeout, its error contains the volume's problem.
-func (c client) awaitVolume(ctx context.Context, volume marathonapi.Volume, done func(marathonapi.Volume) bool) (marathonapi.Volume, error) {
-	var problem atomic.Pointer[string]
-	problem.Store(new(volume.Problem))
-	defer c.showActivity(func() string { return cli.Printable(*problem.Load()) })()
-	for began := time.Now(); !done(volume); {
-		if time.Since(began) > volumeTimeout {
-			return volume, cli.NotRunning(errors.New(cli.Printable(volume.Problem)))
-		}
-		if !sleep.For(ctx, marathonapi.PollInterval) {
-			return volume, context.Cause(ctx)
-		}
-		now, err := c.Volume(ctx, volume.ID)
-		if err != nil {
-			return volume, err
-		}
-		volume = now
-		problem.Store(new(volume.Problem))
-	}
-	return volume, nil
-}
-
-func (c client) complete(command *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveDefault
-	}
-	return cli.CompleteFrom(func(ctx context.Context) (ids []string, err error) {
-		volumes, err := c.Volumes(ctx)
-		for _, volume := range volumes {
-			ids = append(ids, strings.TrimPrefix(volume.ID, "/"))
-		}
-		return ids, err
-	})(command, args, typed)
+func defineClient(set *flags.Set) volumes.Client {
+	return volumes.Client{Client: marathonapi.Define(set)}
 }
 
 // NewCommand returns the command `troupe volume`.
@@ -94,22 +39,23 @@ A restore adds a generation. The one that it replaces is kept as NAME@GENERATION
 }
 
 // defineSettings defines the flags for a new generation, and returns a function that checks their values.
-func defineSettings(set *flags.Set, c client, defaultHost, defaultSize string) func(context.Context) (marathonapi.VolumeSettings, error) {
+func defineSettings(set *flags.Set, c volumes.Client,
+	defaultHost, defaultSize string) func(context.Context) (marathonapi.VolumeSettings, error) {
 	host := set.FlagSet.String("host", "", "host for the volume, or the ID of its agent (default: "+defaultHost+")")
 	size := set.FlagSet.String("size", "", "disk space to reserve, such as 2GB (default: "+defaultSize+")")
 	return func(ctx context.Context) (settings marathonapi.VolumeSettings, err error) {
 		if *size != "" {
-			if settings.Size, err = volumeflag.ParseMegabytes(*size); err != nil {
+			if settings.Size, err = cli.ParseMegabytes(*size); err != nil {
 				return settings, cli.UsageError{Err: fmt.Errorf("flag --size: %w", err)}
 			}
 		}
-		settings.Host = c.listedHost(ctx, *host)
-		return settings, c.checkHost(ctx, settings.Host)
+		settings.Host = listedHost(ctx, c, *host)
+		return settings, checkHost(ctx, c, settings.Host)
 	}
 }
 
 // listedHost returns the name under which the agent of a host is listed.
-func (c client) listedHost(ctx context.Context, host string) string {
+func listedHost(ctx context.Context, c volumes.Client, host string) string {
 	if host == "" {
 		return ""
 	}
@@ -121,7 +67,7 @@ func (c client) listedHost(ctx context.Context, host string) string {
 }
 
 // checkHost returns an error for a host without an agent. If the agents are unknown, Marathon waits for the host instead.
-func (c client) checkHost(ctx context.Context, host string) error {
+func checkHost(ctx context.Context, c volumes.Client, host string) error {
 	var found struct {
 		Agents []struct{ ID, Hostname string } `json:"slaves"`
 	}
@@ -158,22 +104,13 @@ func newCreateCommand() *cobra.Command {
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		volume, err := Create(ctx, c.Client, args[0], settings)
+		volume, err := volumes.Create(ctx, c.Client, args[0], settings)
 		if err == nil {
 			_, err = fmt.Fprintln(command.OutOrStdout(), volume)
 		}
 		return cli.ForScripts(err)
 	}
 	return command
-}
-
-// Create creates an empty volume unless it exists, and waits until it has a host.
-func Create(ctx context.Context, marathon marathonapi.Client, name string, settings marathonapi.VolumeSettings) (marathonapi.Volume, error) {
-	volume, err := marathon.CreateVolume(ctx, name, settings)
-	if err != nil {
-		return volume, err
-	}
-	return client{Client: marathon}.awaitVolume(ctx, volume, func(v marathonapi.Volume) bool { return v.State != "creating" })
 }
 
 func newDeleteCommand() *cobra.Command {
@@ -185,15 +122,15 @@ terminal, the command asks for confirmation.`,
 		Args: cli.Arguments(1, 1, "a volume name"),
 	}
 	set := flags.On(command.Flags())
-	c, yes := defineClient(set), volumeflag.DefineYes(command)
-	command.ValidArgsFunction = c.complete
+	c, yes := defineClient(set), cli.DefineYesForVolumes(command)
+	command.ValidArgsFunction = c.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		return cli.ForScripts(c.deleteVolume(command.Context(), command.OutOrStdout(), command.ErrOrStderr(), args[0], *yes))
+		return cli.ForScripts(deleteVolume(command.Context(), c, command.OutOrStdout(), command.ErrOrStderr(), args[0], *yes))
 	}
 	return command
 }
 
-func (c client) deleteVolume(ctx context.Context, out, errorOutput io.Writer, id string, yes bool) error {
+func deleteVolume(ctx context.Context, c volumes.Client, out, errorOutput io.Writer, id string, yes bool) error {
 	volume, err := c.Volume(ctx, id)
 	if err != nil {
 		return err
@@ -206,19 +143,19 @@ func (c client) deleteVolume(ctx context.Context, out, errorOutput io.Writer, id
 			return err
 		}
 	}
-	if err := c.destroyVolume(ctx, out, volume); err != nil {
+	if err := destroyVolume(ctx, c, out, volume); err != nil {
 		return err
 	}
-	return c.printKept(ctx, out, volume.Name)
+	return printKept(ctx, c, out, volume.Name)
 }
 
 // destroyVolume deletes a volume, and waits for that if its agent is connected.
-func (c client) destroyVolume(ctx context.Context, out io.Writer, volume marathonapi.Volume) error {
+func destroyVolume(ctx context.Context, c volumes.Client, out io.Writer, volume marathonapi.Volume) error {
 	deleting, err := c.DeleteVolume(ctx, volume.ID)
 	if err != nil {
 		return err
 	}
-	deleting, err = c.awaitVolume(ctx, deleting, func(v marathonapi.Volume) bool { return v.State != "deleting" || !deleting.Available })
+	deleting, err = c.AwaitVolume(ctx, deleting, func(v marathonapi.Volume) bool { return v.State != "deleting" || !deleting.Available })
 	isSame := deleting.PersistenceID != "" && deleting.PersistenceID == volume.PersistenceID && deleting.AgentID == volume.AgentID
 	switch {
 	case err == nil && isSame && deleting.State != "deleting" && deleting.State != "deleted":
@@ -238,9 +175,9 @@ func (c client) destroyVolume(ctx context.Context, out io.Writer, volume maratho
 }
 
 // printKept names the replaced generations of a volume, which still use disk space.
-func (c client) printKept(ctx context.Context, out io.Writer, name string) error {
-	volumes, err := c.Volumes(ctx)
-	for _, v := range volumes {
+func printKept(ctx context.Context, c volumes.Client, out io.Writer, name string) error {
+	found, err := c.Volumes(ctx)
+	for _, v := range found {
 		switch {
 		case v.Name != name || !v.IsKept():
 		case !v.Available && v.Problem != "":

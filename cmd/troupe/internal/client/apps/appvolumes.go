@@ -1,0 +1,73 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+)
+
+// NamedVolumes returns the named volumes of an app. It asks Marathon only if the definition has any.
+func NamedVolumes(ctx context.Context, client marathonapi.Client, app marathonapi.App) ([]marathonapi.Volume, error) {
+	if !slices.ContainsFunc(app.Container.Volumes, func(m marathonapi.Mount) bool { return m.Persistent != nil && m.Persistent.Name != "" }) {
+		return nil, nil
+	}
+	volumes, err := client.Volumes(ctx)
+	return slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return !slices.Contains(v.Apps, app.ID) }), err
+}
+
+// explainVolumes adds the problems of an app's named volumes that the explanation doesn't contain yet.
+func explainVolumes(e *explain.Explanation, volumes []marathonapi.Volume) {
+	for _, volume := range volumes {
+		if volume.Problem != "" {
+			explainVolume(e, volume.Problem)
+		}
+	}
+}
+
+// explainVolume adds a problem that Marathon has described. Its last sentence or clause can be advice.
+func explainVolume(e *explain.Explanation, problem string) {
+	reason, advice, found := strings.Cut(problem, ". ")
+	if !found {
+		reason, advice, _ = strings.Cut(problem, "; ")
+	}
+	advice = cmp.Or(advice, "Show the volumes: troupe volume list")
+	if !slices.ContainsFunc(e.Reasons, func(other *explain.Reason) bool { return other.Text == reason }) {
+		e.Because("volume", reason, strings.ToUpper(advice[:1])+advice[1:])
+	}
+}
+
+// OwnVolumesAt returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
+func OwnVolumesAt(ctx context.Context, client marathonapi.Client, id string, pod bool) (volumes []string, err error) {
+	add := func(host string, local []marathonapi.LocalVolume) {
+		for _, volume := range local {
+			volumes = append(volumes, volume.ContainerPath+" on "+host)
+		}
+	}
+	if pod {
+		var found marathonapi.Pod
+		found, err = client.Pod(ctx, id)
+		for _, instance := range found.Instances {
+			add(instance.AgentHostname, instance.LocalVolumes)
+		}
+	} else {
+		var found marathonapi.App
+		found, err = client.App(ctx, id)
+		for _, task := range found.Tasks {
+			add(task.Host, task.LocalVolumes)
+		}
+	}
+	if cli.IsNotFound(err) {
+		return nil, nil
+	}
+	return volumes, err
+}
+
+// OwnVolumes returns the persistent volumes that are deleted with an app or a pod, such as "data on host1".
+func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string, error) {
+	return OwnVolumesAt(ctx, d.API, id, pod)
+}

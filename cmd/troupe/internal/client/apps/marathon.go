@@ -1,0 +1,256 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+)
+
+// Marathon is a client with the flags of the commands that change apps. Functions that don't need the flags take a
+// marathonapi.Client.
+type Marathon struct {
+	API
+	Force *bool // nil for commands that change nothing
+	Quiet *bool // nil like force
+}
+
+// API renames the embedded client. A field named Client would hide the field Client of cli.Service.
+type API = marathonapi.Client
+
+// MarathonService describes how commands find Marathon.
+var MarathonService = builtin.Marathon
+
+// ClientOf returns a client without the flags for changes.
+func ClientOf(service cli.Service) Marathon {
+	return Marathon{API: marathonapi.Of(service)}
+}
+
+// DefineMarathon defines the flags for the connection to Marathon.
+func DefineMarathon(set *flags.Set) Marathon {
+	return ClientOf(MarathonService.Define(set))
+}
+
+// MarathonAt returns the Marathon at an address, which gets no credentials.
+func MarathonAt(address string) Marathon {
+	at := MarathonService
+	at.Address = address
+	return ClientOf(at)
+}
+
+// Complete returns the IDs of the apps as shell completions for a command's first argument, without the leading slash,
+// which users don't type.
+func (p Marathon) Complete(command *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return cli.CompleteFrom(func(ctx context.Context) (ids []string, err error) {
+		apps, err := p.Apps(ctx)
+		for _, app := range apps {
+			ids = append(ids, strings.TrimPrefix(app.ID, "/"))
+		}
+		return ids, err
+	})(command, args, typed)
+}
+
+// DefineMarathonChange defines the flags of commands that change apps.
+func DefineMarathonChange(set *flags.Set) Marathon {
+	p := DefineMarathon(set)
+	p.Force = set.Bool("force", false, "replace deployments that are in progress")
+	p.Quiet = set.BoolP("quiet", "q", false, "don't print the state of the app after the change")
+	return p
+}
+
+// begunDeployment is the response to a change.
+type begunDeployment struct{ DeploymentID string }
+
+// begin makes a change. It returns a *LockedError if another deployment is in the way.
+func (p Marathon) begin(ctx context.Context, method, path string, body any) (begun begunDeployment, err error) {
+	path, text, _ := strings.Cut(path, "?")
+	query, err := url.ParseQuery(text)
+	if err != nil {
+		return begun, err
+	}
+	query.Set("minRunningTime", marathonapi.MinRunningTime)
+	if *p.Force || method == http.MethodDelete {
+		query.Set("force", strconv.FormatBool(*p.Force))
+	}
+	err = p.Call(ctx, method, path+"?"+query.Encode(), body, &begun)
+	return begun, explainConflict(ctx, p.API, err)
+}
+
+// ChangeAndWait makes a change, and waits until its deployment is complete. An app can be deleted during its own deployment.
+func (p Marathon) ChangeAndWait(ctx context.Context, method, path string, body any) error {
+	begun, err := p.begin(ctx, method, path, body)
+	removes := method == http.MethodDelete && !strings.HasPrefix(path, "/v2/deployments/")
+	if locked, is := errors.AsType[*LockedError](err); is && removes && locked.isOwn() {
+		begun, err = p.withForce().begin(ctx, method, path, body)
+	}
+	if err != nil {
+		return err
+	}
+	return awaitDeployment(ctx, p.API, begun)
+}
+
+// awaitDeployment waits until a deployment is complete.
+func awaitDeployment(ctx context.Context, client marathonapi.Client, begun begunDeployment) error {
+	var what atomic.Pointer[string]
+	what.Store(new("waiting for the deployment"))
+	defer cli.ShowActivity(func() string { return *what.Load() })()
+	advice := "`troupe app list` shows its progress"
+	interrupted := func() error { return fmt.Errorf("the deployment continues; %s: %w", advice, context.Cause(ctx)) }
+	for gated := false; ; {
+		deployments, err := client.Deployments(ctx)
+		if ctx.Err() != nil {
+			return interrupted()
+		}
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(deployments, func(d marathonapi.Deployment) bool { return d.ID == begun.DeploymentID })
+		switch {
+		case at < 0 && gated:
+			return checkAborted(ctx, client, begun.DeploymentID)
+		case at < 0, gateOf(ctx, client, deployments[at]).Rollout.AwaitsPromotion():
+			return nil
+		}
+		if deployments[at].IsAtGate() {
+			gated = true
+			if err := checkAborted(ctx, client, begun.DeploymentID); err != nil { // A halted deployment stays in the list.
+				return err
+			}
+		}
+		advice = cancelAdvice(deployments[at])
+		waits, err := ReadWaits(ctx, client)
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+		progress := fmt.Sprintf("waiting for the deployment, step %d of %d", deployments[at].CurrentStep, deployments[at].TotalSteps)
+		for _, app := range deployments[at].AffectedApps {
+			if waits[app] != "" {
+				progress += "; " + cli.Printable(app) + " is " + waits[app]
+			} else if found, err := client.App(ctx, app); err == nil && describeWait(found) != "" {
+				progress += "; " + describeWait(found)
+			}
+		}
+		what.Store(&progress)
+		if !sleep.For(ctx, marathonapi.PollInterval) {
+			return interrupted()
+		}
+	}
+}
+
+// describeWait returns why a deployment waits for the existing instances of an app; empty if no reason is known.
+func describeWait(a marathonapi.App) string {
+	switch {
+	case a.LostHost() != "":
+		return cli.Printable(a.ID) + " is " + a.LostHost()
+	case a.FailedCheck() != "":
+		return "health check of " + cli.Printable(a.ID) + " fails: " + a.FailedCheck()
+	}
+	return ""
+}
+
+// cancelAdvice returns advice on how to end a deployment.
+func cancelAdvice(d marathonapi.Deployment) string {
+	if len(d.AffectedApps) == 0 {
+		return "use --force with another change to replace it"
+	}
+	return "run `troupe app cancel " + cli.Printable(d.AffectedApps[0]) + "` to cancel it and roll back"
+}
+
+// LockedError is the rejection of a change because of deployments in progress.
+type LockedError struct {
+	error
+	ids         []string
+	deployments []marathonapi.Deployment // as far as they still exist
+}
+
+// isOwn reports whether the deployment in progress affects only the app or pod to be changed.
+func (l *LockedError) isOwn() bool {
+	return len(l.deployments) == 1 && len(l.deployments[0].AffectedApps)+len(l.deployments[0].AffectedPods) == 1
+}
+
+// explainConflict adds details to the error if a change was rejected because of another deployment: its ID, and what it
+// is waiting for.
+func explainConflict(ctx context.Context, client marathonapi.Client, refused error) error {
+	conflict, is := errors.AsType[*builtin.Refusal](refused)
+	if _, isExplained := errors.AsType[*LockedError](refused); !is || isExplained || len(conflict.Deployments) == 0 {
+		return refused
+	}
+	locked := &LockedError{error: refused}
+	for _, d := range conflict.Deployments {
+		locked.ids = append(locked.ids, d.ID)
+	}
+	return explainLock(ctx, client, locked)
+}
+
+func explainLock(ctx context.Context, client marathonapi.Client, locked *LockedError) error {
+	waits, err := ReadWaits(ctx, client)
+	if err != nil {
+		return cli.ForScripts(cli.Refused(locked))
+	}
+	all, _ := client.Deployments(ctx) // Marathon's message is sufficient.
+	text := "another deployment is in progress"
+	for _, d := range all {
+		if !slices.Contains(locked.ids, d.ID) {
+			continue
+		}
+		locked.deployments = append(locked.deployments, d)
+		text += " (" + d.ID + ")"
+		for _, app := range d.AffectedApps {
+			text += "; " + cli.Printable(app) + " is " + cmp.Or(waits[app], "deploying")
+		}
+	}
+	if len(locked.deployments) == 0 {
+		return cli.ForScripts(cli.Refused(locked))
+	}
+	next := cancelAdvice(locked.deployments[0])
+	if app := gateOf(ctx, client, locked.deployments[0]); app.Rollout.AwaitsPromotion() {
+		next = "its canaries are ready: run `troupe app promote " + cli.Printable(app.ID) + "` to continue it, " + next
+	}
+	locked.error = fmt.Errorf("%s. %s, or use --force to replace it with this change", text, strings.ToUpper(next[:1])+next[1:])
+	return cli.ForScripts(cli.Refused(locked))
+}
+
+// ReadWaits returns what the apps in the launch queue are waiting for, by their IDs.
+func ReadWaits(ctx context.Context, client marathonapi.Client) (map[string]string, error) {
+	queue, err := client.Queue(ctx)
+	if err != nil {
+		return nil, err
+	}
+	waits := map[string]string{}
+	for _, item := range queue {
+		if !item.Delay.Overdue {
+			waits[item.App.ID] = fmt.Sprintf("delayed for %v because its tasks fail", time.Duration(item.Delay.TimeLeftSeconds+1)*time.Second)
+			continue
+		}
+		if item.VolumeProblem != "" {
+			waits[item.App.ID] = "waiting: " + cli.Printable(item.VolumeProblem)
+			continue
+		}
+		text := "waiting for offers"
+		for _, reason := range item.ProcessedOffersSummary.RejectSummaryLastOffers {
+			if reason.Declined > 0 {
+				text += fmt.Sprintf(", %d of them with %s", reason.Declined, reason.Reason)
+			}
+		}
+		waits[item.App.ID] = text
+	}
+	return waits, nil
+}

@@ -1,0 +1,75 @@
+package apps
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// ClientsOf contains the words for who can reach a port: for a table, and for a sentence.
+var ClientsOf = map[routing.PortAccess]struct{ short, Long string }{
+	routing.AccessHost:      {"its host", "only to its host"},
+	routing.AccessCluster:   {"cluster", "only to the cluster's hosts, because it is private"},
+	routing.AccessProtected: {"cluster", "only to the cluster's hosts, because its domains are protected"},
+	routing.AccessFirewall:  {"as firewall allows", "to the clients that the firewall of its host allows"},
+	routing.AccessAnyone:    {"anyone", "to anyone who can reach its host"},
+	routing.AccessBypass:    {"anyone, despite firewall", "to anyone who can reach its host, despite the host's firewall"},
+}
+
+// shownPorts describes who can reach the ports of an app.
+type shownPorts []routing.AppPort
+
+// Find returns the entry for a port of a task; zero if it is unknown.
+func (all shownPorts) Find(task string, port int) routing.AppPort {
+	if at := slices.IndexFunc(all, func(p routing.AppPort) bool { return p.TaskID == task && int(p.Port) == port }); at >= 0 {
+		return all[at]
+	}
+	return routing.AppPort{}
+}
+
+// Column returns the clients of a task's ports. It names the ports only if they differ.
+func (all shownPorts) Column(task string, ports []int) string {
+	var clients, named []string
+	for _, port := range ports {
+		if words, isKnown := ClientsOf[all.Find(task, port).Access]; isKnown {
+			clients, named = append(clients, words.short), append(named, fmt.Sprint(port, ": ", words.short))
+		}
+	}
+	switch {
+	case len(clients) == 0:
+		return "-"
+	case len(slices.Compact(clients)) == 1 && len(named) == len(ports):
+		return clients[0]
+	}
+	return strings.Join(named, "; ")
+}
+
+// WarnOfBypass warns if clients can reach a protected app without a load balancer.
+func WarnOfBypass(ctx context.Context, client marathonapi.Client, warnings io.Writer, app marathonapi.App) {
+	if !app.IsProtected() {
+		return
+	}
+	for _, port := range PortsOf(ctx, client, app) {
+		if port.Access == routing.AccessAnyone || port.Access == routing.AccessBypass {
+			fmt.Fprintf(warnings, "warning: port %d of %s is open to anyone who can reach its host, without the protection of its domains. "+
+				"Set private: true in its port mapping; on the host's network, close it with a firewall.\n", port.Port, app.ID)
+			return
+		}
+	}
+}
+
+// PortsOf asks the leading master about the ports of an app, if it has any.
+func PortsOf(ctx context.Context, client marathonapi.Client, app marathonapi.App) shownPorts {
+	for _, task := range app.Tasks {
+		if len(task.Ports) > 0 {
+			return preflight.AppPorts(ctx, client.Service, app.ID)
+		}
+	}
+	return nil
+}

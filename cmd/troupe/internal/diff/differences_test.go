@@ -1,0 +1,37 @@
+package diff
+
+import (
+	"slices"
+	"testing"
+)
+
+// Only fields that differ are listed, and values of secrets are hidden.
+func TestDifferences(t *testing.T) {
+	texts := func(before, after map[string]any) (all []string) {
+		for _, difference := range Differences(before, after) {
+			all = append(all, difference.String())
+		}
+		return all
+	}
+	before := map[string]any{"cmd": "a", "instances": 2.0, "env": map[string]any{"DB_PASSWORD": "x", "COLOR": "red"}, "mem": 32.0}
+	after := map[string]any{"cmd": "b", "instances": 2.0, "env": map[string]any{"DB_PASSWORD": "y"}, "mem": 32.0, "args": []any{"-v"}}
+	want := []string{`args: none → ["-v"]`, "cmd: a → b", "env.COLOR: red → none", "env.DB_PASSWORD: *** → *** (changed)"}
+	if got := texts(before, after); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	delete(before, "env")
+	if got := texts(before, map[string]any{"cmd": "a", "instances": 2.0, "mem": 32.0, "env": after["env"],
+		"containers": []any{map[string]any{"API_KEY": "z"}}}); !slices.Equal(got, []string{`containers: none → [{"API_KEY":"***"}]`, "env.DB_PASSWORD: none → ***"}) {
+		t.Errorf("got %q; new secrets must not be shown", got)
+	}
+	variables := func(value string) map[string]any {
+		return map[string]any{"environmentVariables": []any{map[string]any{"name": "DB_PASSWORD", "value": value}, map[string]any{"name": "A", "value": "b"}}}
+	}
+	if got := texts(variables("x"), variables("y")); len(got) != 1 || slices.ContainsFunc(got, func(text string) bool { return text == "" }) ||
+		got[0][:46] != `environmentVariables: [{"name":"DB_PASSWORD","` {
+		t.Errorf("got %q; secrets in lists must not be shown", got)
+	}
+	if got := texts(before, before); got != nil {
+		t.Errorf("the same definition again: %q", got)
+	}
+}
