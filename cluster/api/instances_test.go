@@ -60,7 +60,7 @@ func TestStoredDataOfFrameworks(t *testing.T) {
 		method, path, body string
 		ops, web, guest    int
 	}{
-		{http.MethodPost, "/instances", `{"stand":{"framework":"marathon","principal":"forged","instance":{"id":"a","ip":0,"port":0}}}`, 200, 200, 403},
+		{http.MethodPost, "/instances", `{"stand":{"framework":"marathon","principal":"forged","version":"0.4.0+6","instance":{"id":"a","ip":0,"port":0}}}`, 200, 200, 403},
 		{http.MethodPost, "/instances", `{"read":{"framework":"marathon","principal":"forged"}}`, 200, 200, 403},
 		{http.MethodPost, "/instances", `{"change":{"framework":"marathon","principal":"forged"}}`, 200, 200, 403},
 		{http.MethodPost, "/release-framework", `{"framework":"marathon"}`, 200, 403, 403},
@@ -92,7 +92,8 @@ func TestInstancesAreRecorded(t *testing.T) {
 		want   string
 	}{
 		{``, 404, "[]"},
-		{`,"elected_elsewhere":true,"version":"0.1.0+1"`, 200, "[{instance marathon s2:8080 0001-01-01 00:00:00 +0000 UTC 0.1.0+1}]"},
+		{`,"elected_elsewhere":true,"version":"0.3.0+5"`, 403, "[{instance marathon s2:8080 0001-01-01 00:00:00 +0000 UTC 0.3.0+5}]"},
+		{`,"elected_elsewhere":true,"version":"0.4.0+6"`, 200, "[{instance marathon s2:8080 0001-01-01 00:00:00 +0000 UTC 0.4.0+6}]"},
 		{`,"elected_elsewhere":true,"leaves":true`, 200, "[]"},
 	} {
 		body := `{"stand":{"framework":"marathon","instance":{"id":"a","ip":0,"port":8080,"hostname":"s2"}` + test.more + `}}`
@@ -117,7 +118,8 @@ func TestInstanceOnRevokedHost(t *testing.T) {
 		leaves bool
 		want   int
 	}{{"other", false, http.StatusOK}, {"revoked", false, http.StatusForbidden}, {"revoked", true, http.StatusOK}} {
-		body := fmt.Sprintf(`{"stand":{"framework":"marathon","leaves":%v,"instance":{"id":"a","hostname":%q,"ip":0,"port":0}}}`, test.leaves, test.host)
+		body := fmt.Sprintf(`{"stand":{"framework":"marathon","version":"0.4.0+6","leaves":%v,"instance":{"id":"a","hostname":%q,"ip":0,"port":0}}}`,
+			test.leaves, test.host)
 		if response := request(m, http.MethodPost, "/instances", body, "Content-Type", "application/json"); response.StatusCode != test.want {
 			t.Errorf("%+v: status %d", test, response.StatusCode)
 		}

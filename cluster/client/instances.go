@@ -137,19 +137,18 @@ func (i *Instances) Kept() (bool, error) {
 	return err == nil, err
 }
 
-// Versions returns the versions in the cluster. If the leading master is too old to report them, the result contains
-// only that master.
-func (i *Instances) Versions() (*local.ClusterVersions, error) {
-	versions, _, err := i.VersionsAfter("")
-	return versions, err
-}
-
-// VersionsAfter is like Versions, but waits at most calls.DigestWait until the versions or the result of Volumes differ
-// from those of an earlier call. known is the digest that this call has returned, or empty.
-func (i *Instances) VersionsAfter(known string) (versions *local.ClusterVersions, digest string, err error) {
+// Versions returns the versions in the cluster. It waits at most calls.DigestWait until they differ from those of an earlier call. known
+// is the digest that this call has returned, or empty.
+//
+// For a master of Apache Mesos, the result contains only that master, without a version. For one of Troupe below version.Floor, the error
+// is a *version.TooOldError.
+func (i *Instances) Versions(known string) (versions *local.ClusterVersions, digest string, err error) {
 	answer, digest, err := i.askAfter(known, &local.InstanceCall{Call: &local.InstanceCall_Versions{Versions: &local.ListVersions{Framework: i.framework}}}, 0)
-	if refused, ok := errors.AsType[*statusError](err); errors.Is(err, ErrNothingKept) || ok && refused.code == http.StatusBadRequest {
+	switch {
+	case errors.Is(err, ErrNothingKept):
 		return &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: i.way.candidates()[0]}}}, "", nil
+	case err == nil, statusOf(err) == http.StatusBadRequest: // Early versions don't know the call.
+		err = version.CheckFloor("the leading master", answer.GetVersions().GetUsualVersion())
 	}
 	return answer.GetVersions(), digest, err
 }

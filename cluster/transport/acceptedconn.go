@@ -13,7 +13,7 @@ import (
 )
 
 // acceptedConn is a connection accepted by the port. Closing it frees its slot. If the client has sent data that no
-// handler received by then, the connection counts as garbage; neither gRPC nor the HTTP server reports this.
+// handler received by then, the connection counts as garbage; the HTTP server doesn't report this.
 // Connections closed without sending data don't count: port scanners and health checks of load balancers open them.
 type acceptedConn struct {
 	net.Conn

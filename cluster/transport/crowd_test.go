@@ -107,16 +107,14 @@ func TestManyIdleConnections(t *testing.T) {
 	t.Error("new connections are rejected")
 }
 
-// No handler receives this data, and neither the HTTP server nor gRPC reports it.
+// No handler receives this data, and the HTTP server doesn't report it.
 var garbage = map[string]string{
-	"no request line":      "\x00\xff garbage\r\n\r\n",
-	"endless path":         "GET /" + strings.Repeat("a", 2<<20) + " HTTP/1.1\r\nHost: a\r\n\r\n",
-	"negative length":      "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: -5\r\n\r\n",
-	"TLS":                  "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
-	"half a greeting":      "PR",
-	"HTTP/2, then nothing": "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
-	"no frame":             "OPTIONS /troupe-frames HTTP/1.1\r\nHost: troupe\r\nConnection: Upgrade\r\nUpgrade: troupe-frames\r\nFrame: ?\r\n\r\n",
-	"HTTP/2, then noise":   "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + strings.Repeat("\xff", 1000),
+	"no request line": "\x00\xff garbage\r\n\r\n",
+	"endless path":    "GET /" + strings.Repeat("a", 2<<20) + " HTTP/1.1\r\nHost: a\r\n\r\n",
+	"negative length": "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: -5\r\n\r\n",
+	"TLS":             "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
+	"half a greeting": "PO",
+	"no frame":        "OPTIONS /troupe-frames HTTP/1.1\r\nHost: troupe\r\nConnection: Upgrade\r\nUpgrade: troupe-frames\r\nFrame: ?\r\n\r\n",
 }
 
 func TestInvalidConnectionsAreCounted(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/stack"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // mail is a message that protoactor sends to pid: *actor.MessageEnvelope, or a system message about watches.
@@ -291,19 +292,23 @@ func (t *Transport) linkMesosNode(address string) (*Link, error) {
 
 // checkMesosNode requests a path that every Troupe master has and no Mesos master.
 func checkMesosNode(conn net.Conn, address string) error {
-	if _, err := fmt.Fprintf(conn, "GET /masters HTTP/1.1\r\nHost: %s\r\n\r\n", address); err != nil {
-		return err
+	answer, err := get(conn, address, "/masters")
+	if err == nil && (answer.StatusCode != http.StatusNotFound || answer.Close) {
+		return errors.New("no Mesos master at this address")
+	}
+	return err
+}
+
+// get requests a path from a node, and discards the body of the response.
+func get(conn net.Conn, address, path string) (*http.Response, error) {
+	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\n%s: %s\r\n\r\n", path, address, version.Header, version.Reported()); err != nil {
+		return nil, err
 	}
 	answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer answer.Body.Close()
-	if _, err := io.Copy(io.Discard, io.LimitReader(answer.Body, maxFrame)); err != nil {
-		return err
-	}
-	if answer.StatusCode != http.StatusNotFound || answer.Close {
-		return errors.New("no Mesos master at this address")
-	}
-	return nil
+	_, err = io.Copy(io.Discard, io.LimitReader(answer.Body, maxFrame))
+	return answer, err
 }

@@ -22,19 +22,7 @@ type forger struct {
 
 func forge(t *testing.T, n *node) *forger {
 	t.Helper()
-	return forgeOver(t, n, transporttest.Frames)
-}
-
-func forgeOver(t *testing.T, n *node, protocol transporttest.Protocol) *forger {
-	t.Helper()
-	return &forger{t, transporttest.Connect(t, n.wire.Address(), protocol)}
-}
-
-// overEach runs a test with each protocol for frames.
-func overEach(t *testing.T, test func(t *testing.T, protocol transporttest.Protocol)) {
-	for _, protocol := range transporttest.Protocols {
-		t.Run(string(protocol), func(t *testing.T) { test(t, protocol) })
-	}
+	return &forger{t, transporttest.Connect(t, n.wire.Address())}
 }
 
 // greet exchanges hellos.
@@ -82,11 +70,9 @@ func anonymous(to, kind string, message []byte) *wire.Item {
 const stringValue = "google.protobuf.StringValue"
 
 // The node understands frames encoded by protobuf's generated code, and vice versa.
-func TestFramesAreValidProtobuf(t *testing.T) { overEach(t, testAnyProtobufCodec) }
-
-func testAnyProtobufCodec(t *testing.T, protocol transporttest.Protocol) {
+func TestFramesAreValidProtobuf(t *testing.T) {
 	n := begin(t)
-	f := forgeOver(t, n, protocol)
+	f := forge(t, n)
 	f.greet()
 	body, _ := proto.Marshal(text("hello"))
 	letter := anonymous("echo", stringValue, body)
@@ -110,9 +96,7 @@ func testAnyProtobufCodec(t *testing.T, protocol transporttest.Protocol) {
 	}
 }
 
-func TestInvalidHello(t *testing.T) { overEach(t, testForgedHello) }
-
-func testForgedHello(t *testing.T, protocol transporttest.Protocol) {
+func TestInvalidHello(t *testing.T) {
 	n := begin(t)
 	for _, spoil := range []func(*wire.Frame){
 		func(f *wire.Frame) { f.Hello = nil },
@@ -125,16 +109,14 @@ func testForgedHello(t *testing.T, protocol transporttest.Protocol) {
 	} {
 		frame := &wire.Frame{Hello: hello()}
 		spoil(frame)
-		f := forgeOver(t, n, protocol)
+		f := forge(t, n)
 		f.Send(frame)
 		f.AwaitEnd()
 	}
 	n.expectCount("transport/violations", 7)
 }
 
-func TestInvalidFramesCloseOnlyTheStream(t *testing.T) { overEach(t, testForgedFrames) }
-
-func testForgedFrames(t *testing.T, protocol transporttest.Protocol) {
+func TestInvalidFramesCloseOnlyTheStream(t *testing.T) {
 	n := begin(t, func(s *setting) { s.Limits.Watches = 2 })
 	watching := func(target, watcher string) *wire.Item {
 		return &wire.Item{Item: &wire.Item_Watch{Watch: &wire.Watch{Target: &target, Watcher: &watcher}}}
@@ -161,7 +143,7 @@ func testForgedFrames(t *testing.T, protocol transporttest.Protocol) {
 	count := int64(0)
 	for name, frame := range forgeries {
 		t.Run(name, func(t *testing.T) {
-			f := forgeOver(t, n, protocol)
+			f := forge(t, n)
 			f.greet()
 			f.Send(frame)
 			f.AwaitEnd()
@@ -180,7 +162,7 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
 	n := begin(t, func(s *setting) { s.Limits.Greeting, s.Limits.Idle = short, short })
 	silent := map[string]net.Conn{}
-	for _, greeting := range []string{"", "P", "PRI", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "GET / HTTP/1.1\r\n"} {
+	for _, greeting := range []string{"", "P", "POS", "OPTIONS /troupe-frames", "GET / HTTP/1.1\r\n"} {
 		conn, err := net.Dial("tcp", n.wire.Address())
 		if err != nil {
 			t.Fatal(err)
@@ -209,4 +191,33 @@ func TestStreamWithoutHelloIsClosed(t *testing.T) {
 	t.Parallel()
 	n := begin(t, func(s *setting) { s.Limits.Greeting = short })
 	forge(t, n).AwaitEnd()
+}
+
+func TestDisconnectWithinFrame(t *testing.T) {
+	n := begin(t)
+	f := forge(t, n)
+	f.greet()
+	f.Write(1000, []byte("half"))
+	f.Close()
+	n.expectCount("transport/streams_broken", 1)
+	if violations := n.Counters()["transport/violations"]; violations != 0 {
+		t.Errorf("%d violations", violations)
+	}
+}
+
+// Peers that open streams without sending anything don't lock out others, and are disconnected after a timeout.
+func TestSilentStreams(t *testing.T) {
+	hosttest.Long(t)
+	t.Parallel()
+	n := begin(t, func(s *setting) { s.Limits.Greeting = short })
+	var silent []*forger
+	for range 100 {
+		silent = append(silent, forge(t, n))
+	}
+	agent := begin(t)
+	agent.messenger.Send(n.configured("echo"), text("hello"))
+	agent.expect(text("hello"))
+	for _, f := range silent {
+		f.AwaitEnd()
+	}
 }

@@ -15,14 +15,14 @@ import (
 )
 
 // This file sends frames directly over a connection. An idle peer then costs one goroutine and one socket, whereas
-// HTTP/2 requires several goroutines, buffers and tables. Nodes that support only gRPC use the same port.
+// HTTP/2 requires several goroutines, buffers and tables.
 
 const (
-	// framedProtocol is the protocol that a node offers in the TLS handshake (ALPN) before gRPC.
+	// framedProtocol is the protocol that a node offers in the TLS handshake (ALPN).
 	framedProtocol = "troupe-frames"
 	// framedRequest requests frames on an unencrypted connection. The node's first frame in base64 and the end of the
 	// request follow. The peer's first frame comes directly after framedAnswer, so the upgrade costs no additional
-	// round trip. Older nodes and Mesos masters treat it like any other HTTP request. Mesos masters close the
+	// round trip. Mesos masters treat it like any other HTTP request. They close the
 	// connection if a path doesn't begin with a slash.
 	framedRequest = "OPTIONS /" + framedProtocol + " HTTP/1.1\r\nHost: troupe\r\nConnection: Upgrade\r\nUpgrade: " + framedProtocol + "\r\nFrame: "
 	framedAnswer  = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + framedProtocol + "\r\n\r\n"
@@ -46,8 +46,8 @@ func acceptFrames(conn net.Conn) framed {
 	return f
 }
 
-// errNoFrames means that the peer doesn't support frames.
-var errNoFrames = errors.New("node does not support frames")
+// errNotOurs means that the peer doesn't support frames. It may be a Mesos master.
+var errNotOurs = errors.New("no answer from a Troupe node")
 
 // requestFrames requests frames from the peer on an unencrypted connection.
 func requestFrames(conn net.Conn) *stream {
@@ -58,7 +58,7 @@ func requestFrames(conn net.Conn) *stream {
 	s.answer = func(in *bufio.Reader) error {
 		answer, err := http.ReadResponse(in, nil)
 		if err == nil && answer.StatusCode != http.StatusSwitchingProtocols {
-			return errNoFrames
+			return errNotOurs
 		}
 		return err
 	}

@@ -34,6 +34,11 @@ func (t *Transport) acceptSession(ctx context.Context, stream *stream, conn net.
 	if err := t.admit(ctx, stream, conn, &hello, words); err != nil {
 		return nil, err
 	}
+	if hello.Version != "" {
+		if err := t.checkFloor(hello, hello.Version); err != nil {
+			return nil, err
+		}
+	}
 	if !impatience.Stop() {
 		return nil, errSilent
 	}
@@ -85,37 +90,37 @@ func (t *Transport) dial(address string, failures int) (*session, error) {
 		cancel(nil)
 		return nil, err
 	}
-	// Use the dialed address, whatever address the peer advertises, because actors on this node know the peer by it.
-	peer.Address = address
 	return newSession(t, peer, true, stream, func() { cancel(nil) }), nil
 }
 
-// open connects to a node with a protocol that it supports, and greets it. The connection ends with ctx.
+// open connects to a node and greets it. The connection ends with ctx.
 func (t *Transport) open(ctx context.Context, address string, greet func(*stream) (Peer, error)) (*stream, Peer, error) {
-	for protocols := []string{framedProtocol, grpcProtocol}; ; protocols = protocols[1:] {
-		conn, err := t.tls.dial(ctx, address, protocols...)
-		if err != nil {
-			return nil, Peer{}, err
-		}
-		context.AfterFunc(ctx, func() { conn.Close() })
-		var stream *stream
-		secure, isSecure := conn.(*tls.Conn)
-		switch {
-		case isSecure && secure.ConnectionState().NegotiatedProtocol == framedProtocol:
-			stream = newFramed(conn).stream
-		case !isSecure && protocols[0] == framedProtocol:
-			stream = requestFrames(conn)
-		default:
-			stream = callGRPC(ctx, address, conn)
-		}
-		peer, err := greet(stream)
-		if errors.Is(err, errRemoved) && t.config.Removed != nil && isSecure && len(secure.ConnectionState().VerifiedChains) > 0 {
-			peer.Address = address
-			t.config.Removed(peer)
-		}
-		if !errors.Is(err, errNoFrames) {
-			return stream, peer, err
-		}
-		conn.Close()
+	conn, err := t.tls.dial(ctx, address, framedProtocol)
+	if err != nil {
+		return nil, Peer{}, err
 	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	var stream *stream
+	secure, isSecure := conn.(*tls.Conn)
+	switch {
+	case !isSecure:
+		stream = requestFrames(conn)
+	case secure.ConnectionState().NegotiatedProtocol == framedProtocol:
+		stream = newFramed(conn).stream
+	default:
+		return nil, Peer{}, errNotOurs
+	}
+	peer, err := greet(stream)
+	// Use the dialed address, whatever address the peer advertises, because actors on this node know the peer by it.
+	peer.Address = address
+	if errors.Is(err, errRemoved) && t.config.Removed != nil && isSecure && len(secure.ConnectionState().VerifiedChains) > 0 {
+		t.config.Removed(peer)
+	}
+	if err != nil {
+		return nil, peer, err
+	}
+	if err = t.checkDialed(ctx, peer); err != nil {
+		stream.refuse(err)
+	}
+	return stream, peer, err
 }

@@ -11,12 +11,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // This file authenticates peers. The node that dials proves that it has a credential, and the node that listens
 // proves that it knows the credential too. The messages are part of the hellos and of one more frame in each
-// direction. Nodes of older versions send hellos without them, and have no principal.
+// direction. A node without a credential sends a hello without them, and has no principal.
 
 // greeting returns the first frame of a stream.
 func (t *Transport) greeting(authentication string) ([]byte, error) {
@@ -29,7 +30,8 @@ func (t *Transport) greeting(authentication string) ([]byte, error) {
 
 // helloFrame adds the description of this node to a hello, and encodes it.
 func (t *Transport) helloFrame(hello *wire.Hello) ([]byte, error) {
-	hello.Address, hello.Incarnation, hello.Kind, hello.Version = &t.self.Address, &t.self.Incarnation, &t.self.Kind, proto.Uint32(version)
+	hello.Address, hello.Incarnation, hello.Kind, hello.Version = &t.self.Address, &t.self.Incarnation, &t.self.Kind, proto.Uint32(wireVersion)
+	hello.TroupeVersion = new(version.Reported())
 	encoded, err := proto.Marshal(hello)
 	return appendFrameHead(nil, frame{hello: encoded}), err
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// version is the version of the frame format. It changes when older nodes would no longer be compatible.
-const version = 1
+// wireVersion is the version of the frame format. It changes when older nodes would no longer be compatible.
+const wireVersion = 1
 
 // Peer describes another node as in its hello. Only mutual TLS proves that it belongs to the cluster.
 type Peer struct {
@@ -25,6 +25,8 @@ type Peer struct {
 	Incarnation uint64
 	// Kind determines which rules apply to the node.
 	Kind string
+	// Version is in the format of version.Reported; empty if the hello has none.
+	Version string
 	// Principal is the authenticated principal of a node that dialled this one, or empty.
 	Principal string
 	// Certificate is the verified certificate of a node that dialed this one, or nil.
@@ -55,10 +57,10 @@ func splitAddress(text string) (address string, incarnation uint64, ok bool) {
 const maxName = 512
 
 func parseHello(hello *wire.Hello) (Peer, error) {
-	p := Peer{Address: hello.GetAddress(), Incarnation: hello.GetIncarnation(), Kind: hello.GetKind()}
-	if hello.GetVersion() != version {
+	p := Peer{Address: hello.GetAddress(), Incarnation: hello.GetIncarnation(), Kind: hello.GetKind(), Version: hello.GetTroupeVersion()}
+	if hello.GetVersion() != wireVersion {
 		return p, fmt.Errorf("%w: peer uses wire version %d, this node version %d",
-			errMalformed, hello.GetVersion(), version)
+			errMalformed, hello.GetVersion(), wireVersion)
 	}
 	if _, _, err := net.SplitHostPort(p.Address); err != nil || !validName(p.Address) || p.Incarnation == 0 {
 		return p, fmt.Errorf("%w: invalid hello from %q#%x, expected host:port and an incarnation",

@@ -31,7 +31,6 @@ type port struct {
 	connections *connectionLimits
 	handshakes  *handshakeQueue
 	frames      *connListener // nodes
-	grpc        *connListener // nodes that use gRPC; each connection is a prefixedConn
 	web         *connListener
 	pending     sync.WaitGroup // connections whose protocol is still unknown
 }
@@ -42,7 +41,7 @@ func newPort(listener net.Listener, limits Limits, tls *certificates, note func(
 		refusals:    repeatedWarning{counter: "transport/connections_refused", message: "refusing connections"},
 		garbage:     repeatedWarning{counter: "transport/garbage", message: "closed invalid connections"},
 		connections: &connectionLimits{limit: limits.Connections, silence: limits.Greeting, pause: limits.Idle, subscribers: map[netip.Addr]int{}},
-		frames:      newConnListener(listener.Addr()), grpc: newConnListener(listener.Addr()), web: newConnListener(listener.Addr()),
+		frames:      newConnListener(listener.Addr()), web: newConnListener(listener.Addr()),
 	}
 }
 
@@ -121,8 +120,8 @@ func (p *port) sort(ctx context.Context, v *acceptedConn) {
 	side.give(ready)
 }
 
-// preface is the beginning of HTTP/2 ("PRI * HTTP/2.0"). HTTP/1.1 has no such method.
-const preface = "PRI "
+// post is the beginning of the requests that can be exempt from TLS.
+const post = "POST"
 
 // handshake is the first byte of TLS: the type of its first record.
 const handshake = 0x16
@@ -143,18 +142,16 @@ func (p *port) recognize(ctx context.Context, v *acceptedConn) (*connListener, n
 			v.SetDeadline(time.Now().Add(p.limits.Greeting))
 		}
 		head = head[:len(head)+n]
-		v.says(fmt.Sprintf("%q", head[:min(len(head), len(preface))]))
+		v.says(fmt.Sprintf("%q", head[:min(len(head), len(post))]))
 	}
 	conn := &prefixedConn{Conn: v, head: head}
 	switch {
 	case p.tls == nil && head[0] == handshake: // Without a response, the client would wait for its timeout.
 		io.WriteString(v, "HTTP/1.0 400 Bad Request\r\nConnection: close\r\n\r\nThis port requires HTTP, not HTTPS.\n")
 		return nil, nil
-	case p.unencrypted != nil && bytes.HasPrefix(head, []byte("PO")): // Only these bytes of POST are certain to have arrived.
+	case p.unencrypted != nil && bytes.HasPrefix(head, []byte(post)):
 	case p.tls != nil && (head[0] == handshake || !p.tls.files.Downgrade):
 		return p.handshakeTLS(ctx, v, conn)
-	case bytes.HasPrefix(head, []byte(preface)):
-		return p.grpc, conn
 	case bytes.HasPrefix(head, []byte(framedRequest)) && bytes.HasSuffix(head, []byte(endOfRequest)):
 		frame, err := firstFrame(head)
 		if err != nil {
@@ -181,7 +178,7 @@ func (p *port) requireTLS(next http.Handler) http.Handler {
 
 // isRecognizable reports whether the first bytes of a connection are sufficient to detect its protocol.
 func isRecognizable(head []byte) bool {
-	for _, known := range []string{preface, framedRequest} {
+	for _, known := range []string{post, framedRequest} {
 		if len(head) < len(known) && string(head) == known[:len(head)] {
 			return false
 		}
@@ -199,17 +196,14 @@ func (p *port) handshakeTLS(ctx context.Context, v *acceptedConn, conn net.Conn)
 		return nil, nil
 	}
 	state := secure.ConnectionState()
-	if state.NegotiatedProtocol != grpcProtocol && state.NegotiatedProtocol != framedProtocol {
+	if state.NegotiatedProtocol != framedProtocol {
 		return p.awaitRequest(v, secure)
 	}
 	if p.tls.mutual() && len(state.VerifiedChains) == 0 {
 		p.refuse(v, "a node without a certificate")
 		return nil, nil
 	}
-	if state.NegotiatedProtocol == framedProtocol {
-		return p.frames, newFramed(secure)
-	}
-	return p.grpc, &prefixedConn{Conn: secure}
+	return p.frames, newFramed(secure)
 }
 
 // awaitRequest waits for the first byte after the TLS handshake, so that this time doesn't count toward the HTTP

@@ -232,6 +232,9 @@ func (s *session) deliver(one item) error {
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", errMalformed, one.name, err)
 	}
+	if err := s.t.checkRegistration(s.peer, message); err != nil {
+		return err
+	}
 	return s.t.hand(s.peer, to, from, message)
 }
 

@@ -8,12 +8,10 @@ import (
 	"io"
 )
 
-// stream carries frames, each preceded by its length, either directly over a connection or within a gRPC call.
+// stream carries frames, each preceded by its length.
 type stream struct {
 	in  *bufio.Reader
 	out io.Writer
-	// mark precedes each length.
-	mark string
 	// request converts the first written frame into a request for frames, or into the response to one. Nil if not
 	// required.
 	request func(frame []byte) []byte
@@ -56,9 +54,9 @@ func (s *stream) refuse(cause error) {
 // write sends everything in a single call, because each write results in a packet or TLS record.
 func (s *stream) write(kind uint32, head, rest []byte) error {
 	size := len(head) + len(rest)
-	buffer := buffers.get(len(s.mark) + lengthSize + size)
+	buffer := buffers.get(lengthSize + size)
 	defer buffers.put(buffer)
-	b := binary.BigEndian.AppendUint32(append((*buffer)[:0], s.mark...), kind|uint32(size))
+	b := binary.BigEndian.AppendUint32((*buffer)[:0], kind|uint32(size))
 	b = append(append(b, head...), rest...)
 	if s.request != nil {
 		b = s.request(b)
@@ -70,7 +68,7 @@ func (s *stream) write(kind uint32, head, rest []byte) error {
 
 // await returns when the beginning of a frame has arrived.
 func (s *stream) await() error {
-	_, err := s.in.Peek(len(s.mark) + lengthSize)
+	_, err := s.in.Peek(lengthSize)
 	return err
 }
 
@@ -82,15 +80,12 @@ func (s *stream) receive() (incoming, error) {
 		}
 		s.answer = nil
 	}
-	announced, err := s.in.Peek(len(s.mark) + lengthSize)
+	announced, err := s.in.Peek(lengthSize)
 	if err != nil {
 		return incoming{}, err
 	}
-	mark, length := string(announced[:len(s.mark)]), binary.BigEndian.Uint32(announced[len(s.mark):])
+	length := binary.BigEndian.Uint32(announced)
 	size := length &^ refusal
-	if mark != s.mark {
-		return incoming{}, fmt.Errorf("%w: compressed by gRPC", errMalformed)
-	}
 	if size > maxFrame {
 		return incoming{}, fmt.Errorf("%w: %d bytes exceed the limit of %d", errMalformed, size, maxFrame)
 	}

@@ -39,10 +39,6 @@ type TLS struct {
 	Ciphers string
 }
 
-// grpcProtocol is the protocol that nodes with gRPC offer in the handshake (ALPN), where HTTP clients offer http/1.1.
-// The port doesn't offer HTTP/2, because browsers would choose it and reach the gRPC server.
-const grpcProtocol = "troupe"
-
 // certificates contains a node's TLS settings for both directions. They are reloaded when the files change, because
 // an authority may renew them every day. Nil if the node doesn't use TLS.
 type certificates struct {
@@ -84,7 +80,7 @@ func (t *TLS) configs() (*configs, error) {
 		MinVersion:   client.MinVersion,
 		MaxVersion:   client.MaxVersion,
 		Certificates: client.Certificates,
-		NextProtos:   []string{framedProtocol, grpcProtocol, "http/1.1"},
+		NextProtos:   []string{framedProtocol, "http/1.1"},
 		ClientCAs:    client.RootCAs,
 		CipherSuites: client.CipherSuites,
 
@@ -160,19 +156,19 @@ func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: answerTime}).DialContext(ctx, network, address)
 }
 
-// dial opens a connection for one of the protocols.
-func (c *certificates) dial(ctx context.Context, address string, protocols ...string) (net.Conn, error) {
-	return c.dialWith(ctx, dialTCP, address, protocols...)
+// dial opens a connection for a protocol.
+func (c *certificates) dial(ctx context.Context, address string, protocol string) (net.Conn, error) {
+	return c.dialWith(ctx, dialTCP, address, protocol)
 }
 
-func (c *certificates) dialWith(ctx context.Context, open func(context.Context, string, string) (net.Conn, error), address string, protocols ...string) (net.Conn, error) {
+func (c *certificates) dialWith(ctx context.Context, open func(context.Context, string, string) (net.Conn, error), address string, protocol string) (net.Conn, error) {
 	conn, err := open(ctx, "tcp", address)
 	if err != nil || c == nil {
 		return conn, err
 	}
 	config := c.Now().client.Clone()
 	config.ServerName, _, _ = net.SplitHostPort(address)
-	config.NextProtos = protocols
+	config.NextProtos = []string{protocol}
 	secure := tls.Client(conn, config)
 	if err = secure.HandshakeContext(ctx); err == nil {
 		return secure, nil

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Config configures how a node communicates with others.
@@ -54,6 +55,8 @@ type Config struct {
 	Pace func(from Peer, deliver func()) error
 	// Removed is called when a peer with a verified certificate refuses this node because its host was removed from the cluster; optional.
 	Removed func(by Peer)
+	// TooOld is called whenever a peer is refused because of its version; optional.
+	TooOld func(Peer, *version.TooOldError)
 	// Log receives the transport's log messages.
 	Log zerolog.Logger
 }
@@ -79,7 +82,7 @@ type Transport struct {
 	hello     []byte // the first frame of every stream without authentication
 	count     func(name string, n int64)
 	linkMesos func(conn net.Conn, address string) (*Link, error) // nil: Mesos nodes aren't supported
-	grpc, web *http.Server
+	web       *http.Server
 
 	stalled        atomic.Int64 // nanoseconds for which this process didn't run
 	assembly       atomic.Int64 // bytes of partially received messages
@@ -187,14 +190,12 @@ func (t *Transport) Serve(system *actor.ActorSystem, web *http.Server, count fun
 }
 
 func (t *Transport) servePort(web *http.Server) {
-	t.grpc = t.newGRPCServer()
 	t.web = web
 	listenTo(web)
 	web.Handler = t.port.requireTLS(web.Handler)
 	t.web.ErrorLog = log.New(t.log, "", 0)
 	t.running.Go(t.port.serve)
 	t.running.Go(t.serveFrames)
-	t.running.Go(func() { t.grpc.Serve(t.port.grpc) })
 	t.running.Go(func() { t.web.Serve(t.port.web) })
 }
 
@@ -220,16 +221,12 @@ func (t *Transport) Stop(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("stop: HTTP: %w", err), t.web.Close())
 		}
 		t.port.web.Close()
-		t.port.grpc.Close()
 		t.port.frames.Close()
 	}
 	for _, s := range t.list() {
 		s.fail(errClosed)
 	}
 	t.closeLinks(errClosed)
-	if t.grpc != nil {
-		t.grpc.Close()
-	}
 	t.running.Wait()
 	return errors.Join(errs...)
 }

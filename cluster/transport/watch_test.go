@@ -229,7 +229,7 @@ func TestSlowReaderIsDisconnected(t *testing.T) {
 	agent.expect(text("hello"))
 	r.freeze(true)
 	block := text(strings.Repeat("x", 100_000))
-	for range 200 { // 20 MB: more than the queue, gRPC's window and the socket buffers together
+	for range 200 { // 20 MB: more than the queue and the socket buffers together
 		agent.messenger.Send(r.over("inbox"), block)
 	}
 	agent.expectDisconnected(r.over("echo"))

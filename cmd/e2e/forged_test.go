@@ -22,7 +22,7 @@ type forger struct {
 
 func forge(t *testing.T, d *daemon, hello *wire.Hello) *forger {
 	t.Helper()
-	f := &forger{t, transporttest.Connect(t, d.address, transporttest.Frames)}
+	f := &forger{t, transporttest.Connect(t, d.address)}
 	f.Send(&wire.Frame{Hello: hello})
 	return f
 }

@@ -302,7 +302,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	n.background(func(ctx context.Context) { go usage.Run(ctx) }) // A disk that hangs must not keep the node from stopping.
 	finders := []finder{endingCertificates(options.TLS), options.unclearAddress, nearFileLimit, n.nearConnectionLimit, hangingDisk(config.WorkDir),
 		fillingDisks(usage.Largest, dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
-		compareWithLeader(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
+		n.tooOld.find, compareWithLeader(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
 	if !options.Attended {
 		find, forget := frequentStarts(config.WorkDir, time.Now())
 		finders = append(finders, find)

@@ -95,6 +95,8 @@ type Node struct {
 	stopping atomic.Bool
 	inject   injection
 
+	tooOld tooOldPeers
+
 	mu      sync.Mutex // several frameworks may be spawned concurrently
 	closers []func() error
 	serving []func() // functions that end external access to actors
@@ -120,7 +122,7 @@ func listen(place Place, kind string, rules []transport.Rule, recording Recordin
 	wire, err := transport.Listen(transport.Config{
 		Bind: place.Bind, Advertise: net.JoinHostPort(place.IP, strconv.Itoa(int(place.Port))),
 		Kind: kind, Equals: equals, TLS: place.TLS, Limits: limits, Allow: rules, Access: place.Wire, Admit: n.admit(place.Wire), Pace: pace(place.Wire), Log: log,
-		Unencrypted: place.unencrypted, Removed: removed,
+		Unencrypted: place.unencrypted, Removed: removed, TooOld: n.tooOld.add,
 	})
 	if err != nil {
 		return nil, err

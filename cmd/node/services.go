@@ -54,7 +54,7 @@ func (f *front) missingServices(ctx context.Context) []*trouble.Trouble {
 		return nil
 	}
 	f.askMasters(ctx, term)
-	found := unfinishedUpgrade(term.versions(""))
+	found := append(unfinishedUpgrade(term.versions("")), tooOldInstances(term.All())...)
 	for _, one := range term.All() {
 		if missing := missingService(one); missing != nil {
 			found = append(found, missing)

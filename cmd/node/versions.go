@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -152,6 +154,43 @@ func unfinishedUpgrade(versions *local.ClusterVersions) []*trouble.Trouble {
 		Kind: "upgrade_unfinished", Next: text.ShellLine("ssh", host, "troupe", "version"),
 		Text: "new features are refused until these are upgraded: " + outdated,
 	}}
+}
+
+// tooOldPeers contains the last node that the transport has refused because of its version.
+type tooOldPeers struct{ last atomic.Pointer[tooOldPeer] }
+
+type tooOldPeer struct {
+	address string
+	cause   error
+	at      time.Time
+}
+
+func (r *tooOldPeers) add(peer transport.Peer, cause *version.TooOldError) {
+	r.last.Store(&tooOldPeer{peer.Address, cause, time.Now()})
+}
+
+func (r *tooOldPeers) find(context.Context) []*trouble.Trouble {
+	if last := r.last.Load(); last != nil && time.Since(last.at) <= rejectionLifetime {
+		return []*trouble.Trouble{versionRefused(last.address, last.cause)}
+	}
+	return nil
+}
+
+// tooOldInstances reports the running instances of frameworks that the master refuses.
+func tooOldInstances(all []trouble.Missing) (found []*trouble.Trouble) {
+	for _, one := range all {
+		if name := parseServiceName(one.Name); name.isInstance && one.Since.IsZero() {
+			if err := version.CheckFloor(name.service+" at "+name.address, one.Version); err != nil {
+				found = append(found, versionRefused(name.address, err))
+			}
+		}
+	}
+	return found
+}
+
+func versionRefused(address string, cause error) *trouble.Trouble {
+	host, _, _ := net.SplitHostPort(address)
+	return &trouble.Trouble{Kind: "version_refused", Reason: address, Text: cause.Error(), Next: text.ShellLine("ssh", host, "troupe", "version")}
 }
 
 // upgradeTime is how long an unfinished upgrade is only a notice.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -50,11 +52,11 @@ func TestUpgradeGate(t *testing.T) {
 	await := func(outdated string) (versions *local.ClusterVersions) {
 		t.Helper()
 		hosttest.Eventually(t, "outdated servers "+outdated, func() error {
-			versions, err = apps.Versions()
+			versions, _, err = apps.Versions("")
 			for _, master := range masters {
 				master.front.missingServices(t.Context())
 			}
-			if len(versions.GetServers()) < 3 || versions.UsualAgents != 1 || version.Outdated(versions, 1) != outdated {
+			if len(versions.GetServers()) < 3 || versions.UsualAgents != 1 || version.Outdated(versions, version.Floor) != outdated {
 				return fmt.Errorf("got %v, %v", versions, err)
 			}
 			return nil
@@ -63,23 +65,27 @@ func TestUpgradeGate(t *testing.T) {
 	}
 	leader := await("").Servers[0].Address
 	// register reports an instance of a framework.
-	register := func(framework, reported string) {
+	register := func(framework, reported string, want int) {
 		t.Helper()
 		call, _ := proto.Marshal(&local.InstanceCall{Call: &local.InstanceCall_Stand{Stand: &local.RegisterInstance{
 			Framework: framework, Version: reported, ElectedElsewhere: true,
 			Instance: &mesos.MasterInfo{Id: new("id"), Ip: new(uint32(0)), Hostname: new("host"), Port: new(uint32(8080))}}}})
 		response, err := http.Post("http://"+leader+"/instances", "application/x-protobuf", bytes.NewReader(call))
-		if err != nil || response.StatusCode != http.StatusOK {
+		if err != nil || response.StatusCode != want {
 			t.Fatal(response, err)
 		}
 		response.Body.Close()
 	}
 	for _, framework := range []string{"apps", "chronos", "users-framework"} {
-		register(framework, "")
+		register(framework, "0.3.0+5", http.StatusForbidden)
 	}
 	await("apps at host:8080, chronos at host:8080")
-	register("apps", version.Reported())
-	register("chronos", version.Reported())
+	found := masters[leader].front.missingServices(t.Context())
+	if found = slices.DeleteFunc(found, func(one *trouble.Trouble) bool { return one.Kind != "version_refused" }); len(found) != 3 {
+		t.Errorf("the refused instances have the problems %v", found)
+	}
+	register("apps", version.Reported(), http.StatusOK)
+	register("chronos", "0.4.0+6", http.StatusOK)
 	await("")
 
 	masters[leader].Stop()
@@ -96,14 +102,14 @@ func TestUpgradeGate(t *testing.T) {
 	downgraded := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
 	go downgraded.Serve(listener)
 	defer downgraded.Close()
-	if found := unfinishedUpgrade(await("master at " + leader)); len(found) != 1 || !strings.HasSuffix(found[0].Text, leader) {
+	if found := unfinishedUpgrade(await("master at " + leader)); len(found) != 1 || !strings.Contains(found[0].Text, leader) {
 		t.Errorf("the problems are %v", found)
 	}
 	// begin requests a maintenance of a host, and checks the outcome.
 	begin := func(action local.HostMaintenance_Action, host string, want local.HostMaintenanceDecided_Outcome) {
 		t.Helper()
 		hosttest.Eventually(t, fmt.Sprint(want, " for ", action, " of ", host), func() error {
-			versions, err := apps.Versions()
+			versions, _, err := apps.Versions("")
 			if len(versions.GetServers()) == 0 {
 				return fmt.Errorf("got %v, %v", versions, err)
 			}
@@ -133,7 +139,7 @@ func TestVersionsAfterChange(t *testing.T) {
 	defer apps.Close()
 	var digest string
 	hosttest.Eventually(t, "get the versions", func() error {
-		versions, current, err := apps.VersionsAfter("")
+		versions, current, err := apps.Versions("")
 		if digest = current; len(versions.GetServers()) == 0 || digest == "" {
 			return fmt.Errorf("got %v, the digest %q and %v", versions, digest, err)
 		}
@@ -142,7 +148,7 @@ func TestVersionsAfterChange(t *testing.T) {
 	began, answered := time.Now(), make(chan struct{})
 	go func() {
 		defer close(answered)
-		versions, next, err := apps.VersionsAfter(digest)
+		versions, next, err := apps.Versions(digest)
 		if isLate := time.Since(began) >= calls.DigestWait; !isLate && (next == digest || versions.GetUsualAgents() != 1) {
 			t.Errorf("got %v, the digest %q after %q, and %v", versions, next, digest, err)
 		}

@@ -46,7 +46,7 @@ type RegisterAgent struct {
 	// The agent accepts messages of libmesos schedulers to its executors from the schedulers' addresses, which the master
 	// sends. Mesos agents accept them from any address.
 	HearsSchedulers *bool `protobuf:"varint,100,opt,name=hears_schedulers,json=hearsSchedulers" json:"hears_schedulers,omitempty"`
-	// See version.Reported. Unset for Mesos agents and those before version 0.1.0.
+	// See version.Reported. Unset for Mesos agents.
 	TroupeVersion *string `protobuf:"bytes,101,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// Unset for agents that can't request secrets from the masters.
 	SecretAccess *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`

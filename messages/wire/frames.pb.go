@@ -1,11 +1,11 @@
-// The native protocol between two nodes: one bidirectional gRPC stream, opened by the node that first has a message for
+// The native protocol between two nodes: one bidirectional stream of frames, opened by the node that first has a message for
 // the other.
 //
 //   dialling node                 listening node
 //   Frame{hello}          ->
-//                         <-      Frame{hello}, or the stream ends with an error status
+//                         <-      Frame{hello}, or the stream ends with a refusal
 //   Frame{authentication} ->      only if both hellos contain an authentication
-//                         <-      Frame{authentication}, or the stream ends with an error status
+//                         <-      Frame{authentication}, or the stream ends with a refusal
 //   Frame{items, acknowledged} <-> Frame{items, acknowledged}, in both directions until the stream breaks
 //
 // The concatenated `items` of all frames in one direction are a sequence of Items, each with its length as a varint
@@ -48,7 +48,7 @@ type Frame struct {
 	// A hash of the ID of the cluster that the epoch belongs to; 0 without an ID, as with ZooKeeper. Epochs of different
 	// clusters are not comparable.
 	Cluster *uint64 `protobuf:"varint,7,opt,name=cluster" json:"cluster,omitempty"`
-	// A hash of the addresses of the quorum's members, if the sender leads without ZooKeeper. Version 0.3.0 doesn't send it.
+	// A hash of the addresses of the quorum's members, if the sender leads without ZooKeeper.
 	Masters *uint64 `protobuf:"varint,8,opt,name=masters" json:"masters,omitempty"`
 	// The third and fourth messages of SCRAM-SHA-256 (RFC 5802). The frame has no other fields. The hellos contain the
 	// first two messages.
@@ -157,7 +157,9 @@ type Hello struct {
 	// First SCRAM message of the dialling node, and the response if the listening node requires authentication.
 	Authentication *string `protobuf:"bytes,5,opt,name=authentication" json:"authentication,omitempty"`
 	// The listening node refuses the dialing one, whose host was removed from the cluster. The stream then ends.
-	Removed       *bool `protobuf:"varint,6,opt,name=removed" json:"removed,omitempty"`
+	Removed *bool `protobuf:"varint,6,opt,name=removed" json:"removed,omitempty"`
+	// See version.Reported. Version 0.4.0 doesn't send it.
+	TroupeVersion *string `protobuf:"bytes,7,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -232,6 +234,13 @@ func (x *Hello) GetRemoved() bool {
 		return *x.Removed
 	}
 	return false
+}
+
+func (x *Hello) GetTroupeVersion() string {
+	if x != nil && x.TroupeVersion != nil {
+		return *x.TroupeVersion
+	}
+	return ""
 }
 
 type Item struct {
@@ -554,14 +563,15 @@ const file_wire_frames_proto_rawDesc = "" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acluster\x18\a \x01(\x04R\acluster\x12\x18\n" +
 	"\amasters\x18\b \x01(\x04R\amasters\x12&\n" +
-	"\x0eauthentication\x18\x06 \x01(\tR\x0eauthentication\"\xb3\x01\n" +
+	"\x0eauthentication\x18\x06 \x01(\tR\x0eauthentication\"\xda\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12&\n" +
 	"\x0eauthentication\x18\x05 \x01(\tR\x0eauthentication\x12\x18\n" +
-	"\aremoved\x18\x06 \x01(\bR\aremoved\"\xc5\x01\n" +
+	"\aremoved\x18\x06 \x01(\bR\aremoved\x12%\n" +
+	"\x0etroupe_version\x18\a \x01(\tR\rtroupeVersion\"\xc5\x01\n" +
 	"\x04Item\x12-\n" +
 	"\x06letter\x18\x01 \x01(\v2\x13.troupe.wire.LetterH\x00R\x06letter\x12*\n" +
 	"\x05watch\x18\x02 \x01(\v2\x12.troupe.wire.WatchH\x00R\x05watch\x12.\n" +
@@ -580,9 +590,7 @@ const file_wire_frames_proto_rawDesc = "" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x18\n" +
 	"\awatcher\x18\x02 \x01(\tR\awatcher\x12\x18\n" +
 	"\acrashed\x18\x03 \x01(\bR\acrashed\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason2=\n" +
-	"\x04Wire\x125\n" +
-	"\aConnect\x12\x12.troupe.wire.Frame\x1a\x12.troupe.wire.Frame(\x010\x01B5Z3github.com/troupe-project/troupe/messages/wire;wire"
+	"\x06reason\x18\x04 \x01(\tR\x06reasonB5Z3github.com/troupe-project/troupe/messages/wire;wire"
 
 var (
 	file_wire_frames_proto_rawDescOnce sync.Once
@@ -611,10 +619,8 @@ var file_wire_frames_proto_depIdxs = []int32{
 	4, // 2: troupe.wire.Item.watch:type_name -> troupe.wire.Watch
 	4, // 3: troupe.wire.Item.unwatch:type_name -> troupe.wire.Watch
 	5, // 4: troupe.wire.Item.ended:type_name -> troupe.wire.Ended
-	0, // 5: troupe.wire.Wire.Connect:input_type -> troupe.wire.Frame
-	0, // 6: troupe.wire.Wire.Connect:output_type -> troupe.wire.Frame
-	6, // [6:7] is the sub-list for method output_type
-	5, // [5:6] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
 	5, // [5:5] is the sub-list for extension type_name
 	5, // [5:5] is the sub-list for extension extendee
 	0, // [0:5] is the sub-list for field type_name
@@ -639,7 +645,7 @@ func file_wire_frames_proto_init() {
 			NumEnums:      0,
 			NumMessages:   6,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   0,
 		},
 		GoTypes:           file_wire_frames_proto_goTypes,
 		DependencyIndexes: file_wire_frames_proto_depIdxs,

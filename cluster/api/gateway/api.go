@@ -67,8 +67,13 @@ type API struct {
 
 // Serve authenticates and authorizes a request, and calls the handler.
 func (a *API) Serve(endpoint string, w http.ResponseWriter, r *http.Request, handler http.HandlerFunc) {
-	if r.Header.Get(version.Header) != "" {
+	// Commands send their version only in the request that precedes a change with a field of version.Features.
+	if reported := r.Header.Get(version.Header); reported != "" {
 		w.Header().Set(version.Header, version.Reported())
+		if err := version.CheckFloor("this command", reported); err != nil {
+			a.SendError(w, web.Refuse(http.StatusBadRequest, err.Error()))
+			return
+		}
 	}
 	a.Access.Protect(endpoint, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if who := access.Of(r); a.Reader != "" && who.Name == a.Reader {

@@ -19,28 +19,14 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// Protocol is a protocol for carrying frames.
-type Protocol string
-
-const (
-	// Frames is the preferred protocol.
-	Frames Protocol = "frames"
-	// GRPC is the protocol of nodes of the first releases.
-	GRPC Protocol = "gRPC"
-)
-
-// Protocols contains all protocols that a node accepts.
-var Protocols = []Protocol{Frames, GRPC}
-
 // Peer is the test's end of a stream.
 type Peer struct {
 	// Close closes the connection without sending anything.
 	Close func()
 
-	t    *testing.T
-	mark string // precedes the length of a frame
-	in   *bufio.Reader
-	out  io.Writer
+	t   *testing.T
+	in  *bufio.Reader
+	out io.Writer
 	// begin converts the first sent frame, and begun reads the data before the first received one. Nil if not
 	// required.
 	begin func(frame []byte) []byte
@@ -48,7 +34,7 @@ type Peer struct {
 }
 
 // Connect opens a connection, which is closed at the end of the test.
-func Connect(t *testing.T, address string, protocol Protocol) *Peer {
+func Connect(t *testing.T, address string) *Peer {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), hosttest.Patience)
 	t.Cleanup(cancel)
@@ -58,15 +44,11 @@ func Connect(t *testing.T, address string, protocol Protocol) *Peer {
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
 	p := &Peer{Close: cancel, t: t}
-	if protocol == GRPC {
-		p.call(ctx, conn)
-	} else {
-		p.upgrade(conn)
-	}
+	p.upgrade(conn)
 	return p
 }
 
-// upgrade uses frames directly. The request for them contains the first frame.
+// upgrade requests frames. The request contains the first one.
 func (p *Peer) upgrade(conn net.Conn) {
 	p.in, p.out = bufio.NewReader(conn), conn
 	p.begin = func(frame []byte) []byte {
@@ -77,28 +59,6 @@ func (p *Peer) upgrade(conn net.Conn) {
 		_, err := http.ReadResponse(p.in, nil)
 		return err
 	}
-}
-
-// call uses gRPC.
-func (p *Peer) call(ctx context.Context, conn net.Conn) {
-	http2 := &http.Protocols{}
-	http2.SetUnencryptedHTTP2(true)
-	client := &http.Transport{Protocols: http2, DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
-	sent, out := io.Pipe()
-	received, in := io.Pipe()
-	p.mark, p.in, p.out = "\x00", bufio.NewReader(received), out
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/troupe.wire.Wire/Connect", sent)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	request.Header = http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}}
-	go func() {
-		response, err := client.RoundTrip(request)
-		if err == nil {
-			_, err = io.Copy(in, response.Body)
-		}
-		in.CloseWithError(err)
-	}()
 }
 
 // Send sends a frame. It returns false if the node has already closed the stream.
@@ -113,7 +73,7 @@ func (p *Peer) Send(frame *wire.Frame) bool {
 
 // Write sends arbitrary bytes, preceded by a length that may be wrong.
 func (p *Peer) Write(length uint32, frame []byte) bool {
-	b := append(binary.BigEndian.AppendUint32([]byte(p.mark), length), frame...)
+	b := append(binary.BigEndian.AppendUint32(nil, length), frame...)
 	if p.begin != nil {
 		b, p.begin = p.begin(b), nil
 	} else if p.awaitBeginning() != nil {
@@ -128,11 +88,11 @@ func (p *Peer) Receive() (*wire.Frame, error) {
 	if err := p.awaitBeginning(); err != nil {
 		return nil, err
 	}
-	head := make([]byte, len(p.mark)+4)
+	head := make([]byte, 4)
 	if _, err := io.ReadFull(p.in, head); err != nil {
 		return nil, err
 	}
-	length := binary.BigEndian.Uint32(head[len(p.mark):])
+	length := binary.BigEndian.Uint32(head)
 	body := make([]byte, length&^(1<<31))
 	if _, err := io.ReadFull(p.in, body); err != nil {
 		return nil, err

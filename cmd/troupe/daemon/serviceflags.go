@@ -35,6 +35,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	services "github.com/troupe-project/troupe/messages/service"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // serviceFlags are the common flags of framework daemons with an API, such as Marathon. They configure the master, the
@@ -134,6 +135,8 @@ type service struct {
 	term context.Context
 	// needsQuotas selects the requests before which the scheduler gets the current quotas; it can be nil.
 	needsQuotas func(*http.Request) bool
+	// fail ends lead.
+	fail context.CancelCauseFunc
 }
 
 // begin opens the listener. Requests forwarded between instances have the header via.
@@ -187,7 +190,7 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	front.TLS = at.peers
 	f.derive(at)
 	f.options.HTTP.Masters, f.options.HTTP.Client, f.options.HTTP.Scheme = cli.MastersOverHTTP(*f.master.Value), access.Client, access.Scheme
-	s := &service{f, at, api, instance, front, log, nil, nil}
+	s := &service{f, at, api, instance, front, log, nil, nil, nil}
 	s.api.Master = func() rest.Client {
 		masters := s.secrets()
 		return rest.Client{HTTP: masters.HTTP, Leader: masters.Leader}
@@ -222,6 +225,8 @@ func (f *serviceFlags) derive(at *apiAddress) {
 // lead runs the scheduler until ctx ends, and adds its API to the front end: immediately, or whenever this instance is
 // elected.
 func (s *service) lead(ctx context.Context, newScheduler func() framework.Scheduler, newAPI func(messenger actors.Messenger, scheduler actors.PID) (http.Handler, error)) error {
+	ctx, s.fail = context.WithCancelCause(ctx)
+	defer s.fail(nil)
 	options := s.options
 	options.Recording, options.Log = s.recording, s.log
 	end := func() {}
@@ -254,6 +259,9 @@ func (s *service) lead(ctx context.Context, newScheduler func() framework.Schedu
 		s.instance.Address, s.instance.Follow = s.address, s.front.Follow
 		options.StateDir = ""
 		_, err = s.instance.Run(ctx, options, newScheduler)
+	}
+	if tooOld, is := errors.AsType[*version.TooOldError](context.Cause(ctx)); is {
+		return tooOld
 	}
 	return ended(err)
 }
@@ -335,7 +343,7 @@ func (s *service) findKeeper(ctx context.Context) error {
 			s.options.HTTP.Masters = masters
 			return nil
 		case err == nil:
-			s.log.Warn().Str("work_dir", folder).Msg("the masters can't store state of frameworks (a single master, an older version, or ZooKeeper elections); it is stored in a local directory, so this must be the only instance; --zk allows several")
+			s.log.Warn().Str("work_dir", folder).Msg("the masters can't store state of frameworks (a single master, Apache Mesos, or ZooKeeper elections); it is stored in a local directory, so this must be the only instance; --zk allows several")
 			return nil
 		case !said:
 			s.log.Warn().Err(err).Msg("waiting for a master that can store state")

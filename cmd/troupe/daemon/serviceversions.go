@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 const (
@@ -39,15 +41,15 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 	context.AfterFunc(ctx, masters.Close)
 	var mu sync.Mutex // for known
 	fetch := func(digest string) (next string, isComplete bool) {
-		versions, next, err := masters.VersionsAfter(digest)
+		versions, next, err := masters.Versions(digest)
+		if _, isTooOld := errors.AsType[*version.TooOldError](err); isTooOld {
+			s.fail(err)
+		}
 		if err != nil || len(versions.GetServers()) == 0 {
 			return "", false
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
-			versions.UsualVersion, versions.UsualAgents, versions.OtherAgents = known.UsualVersion, known.UsualAgents, known.OtherAgents
-		}
 		if !proto.Equal(versions, known) {
 			known = versions
 			messenger.Send(scheduler, known)

@@ -76,6 +76,7 @@ var table = []Kind{
 	{"no_standby", warning, warning, Services, Separate, usual, "The masters survive the loss of a host, but Marathon, Chronos or the batch queue doesn't."},
 	{"restless_leaders", warning, warning, Services, Cluster, 10 * time.Minute, "Five masters have begun to lead within ten minutes."},
 	{"upgrade_unfinished", notice, warning, Services, Cluster, usual, "A master, Marathon or Chronos has an older version than the leading master."},
+	{"version_refused", critical, critical, Services, Separate, usual, "A daemon or an instance of a framework is refused, because its version is before the previous release."},
 	{"peer_rejected", warning, warning, Services, Separate, 3 * time.Minute, "The master rejects a program with libmesos that announces a wrong address."},
 	{"daily_backup_failed", warning, warning, Services, Separate, usual, "A master can't write its daily backup."},
 	{"data_key_missing", critical, critical, Services, Separate, usual, "The leading master lacks the key of the secrets."},

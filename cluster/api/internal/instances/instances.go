@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Server handles these calls.
@@ -84,7 +85,11 @@ func (s *Server) ServeCall(w http.ResponseWriter, r *http.Request) {
 			web.Refuse(http.StatusForbidden, "Not authorized: the host "+host+" was revoked; stop its services, or let it join again").Send(w)
 			return
 		}
-		s.Known.Registered(stand)
+		s.Known.Registered(stand) // also if it is refused, so that `troupe trouble` names it
+		if err := version.CheckFloor("this instance of "+stand.Framework, stand.Version); err != nil && !stand.Leaves {
+			web.Refuse(http.StatusForbidden, err.Error()).Send(w)
+			return
+		}
 	}
 	if list := call.GetVersions(); list != nil {
 		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: s.awaitVersions(w, r, list.Framework)}})

@@ -4,7 +4,6 @@ package channels
 var allowed = map[string]string{
 	// The connections of the actors.
 	"cluster/transport/dialer.go": "connects the actors of two nodes",
-	"cluster/transport/grpc.go":   "connects the actors of two nodes",
 	"cluster/transport/tls.go":    "connects to nodes of Mesos, which use libprocess",
 	"cluster/client/executor.go":  "carries the calls of an executor over the HTTP API of Mesos",
 	"cluster/client/post.go":      "carries the calls of a framework over the HTTP API of Mesos",

@@ -105,6 +105,12 @@ func (r *rolling) survey(ctx context.Context) (all []*host, stored *local.HostMa
 	began := time.Now()
 	err = r.retry(ctx, func() error {
 		s, err := r.find(ctx)
+		if err == nil && r.action.kind() == local.HostMaintenance_UPGRADE {
+			err = checkFloor(ctx, s.leader)
+		}
+		if _, waits := errors.AsType[obstacle](err); waits {
+			return err
+		}
 		if err == nil {
 			stored, err = storedMaintenance(ctx, s.leader)
 		}

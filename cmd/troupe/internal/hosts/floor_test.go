@@ -1,0 +1,63 @@
+package hosts
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+func TestUpgradeChecksFloor(t *testing.T) {
+	const previous, older = "0.4.0+6", "0.3.0+5"
+	for _, c := range []struct{ name, master, agentName, agent, instance, problem, want string }{
+		{"previous release", previous, "agent(1)", previous, previous, "clock_off", ""},
+		{"Mesos agent", previous, "slave(1)", "", previous, "", ""},
+		{"old master", older, "agent(1)", previous, previous, "", "these are older: master at m:5050"},
+		{"old agent", previous, "agent(1)", older, previous, "", "these are older: agent on a"},
+		{"agent without a version", previous, "agent(1)", "", previous, "", "these are older: agent on a"},
+		{"old framework", previous, "agent(1)", previous, older, "", "these are older: own at f:80"},
+		{"unmounted volume", previous, "agent(1)", previous, previous, "volume_not_mounted", "volume_not_mounted"},
+		{"exposed devices", previous, "agent(1)", previous, previous, "devices_exposed", "devices_exposed"},
+	} {
+		mux := http.NewServeMux()
+		mux.HandleFunc("/instances", func(w http.ResponseWriter, r *http.Request) {
+			versions := &local.ClusterVersions{
+				Servers:      []*local.ServerVersion{{Name: "master", Address: "m:5050", Version: c.master}, {Name: "master", Missing: true}},
+				UsualVersion: c.master, OtherAgents: map[string]string{"S0": c.agent},
+			}
+			if call, _ := io.ReadAll(r.Body); strings.Contains(string(call), `"own"`) {
+				versions.Servers = append(versions.Servers, &local.ServerVersion{Name: "own", Address: "f:80", Version: c.instance})
+			}
+			w.Write(codec.AppendJSON(nil, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: versions}}))
+		})
+		mux.HandleFunc("/api/v1", func(w http.ResponseWriter, _ *http.Request) {
+			agent := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("S0")}, Hostname: new("a")}
+			body, _ := proto.Marshal(&masterv1.Response{
+				GetAgents: &masterv1.Response_GetAgents{Agents: []*masterv1.Response_GetAgents_Agent{
+					{AgentInfo: agent, Pid: new(c.agentName + "@a:5051"), Active: new(true), Version: new("1.12.0")}}},
+				GetFrameworks: &masterv1.Response_GetFrameworks{Frameworks: []*masterv1.Response_GetFrameworks_Framework{
+					{FrameworkInfo: &mesos.FrameworkInfo{Name: new("own"), User: new("")}, Active: new(true), Connected: new(true), Recovered: new(false)}}},
+			})
+			w.Write(body)
+		})
+		mux.HandleFunc("/trouble", func(w http.ResponseWriter, _ *http.Request) {
+			w.Write(codec.AppendJSON(nil, &trouble.Troubles{Troubles: []*trouble.Trouble{{Kind: c.problem}}}))
+		})
+		master := httptest.NewServer(mux)
+		err := checkFloor(t.Context(), cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()})
+		master.Close()
+		if c.want == "" && err != nil || c.want != "" && (cli.StatusOf(err) != cli.StatusRefused || !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+		}
+	}
+}
