@@ -15,7 +15,7 @@ type ports struct {
 	guard actors.PID
 	// host is the guard's last message; nil before the first.
 	host *local.HostChanged
-	// provided means that the last master sends the table as messages. With an earlier master, the guard polls over HTTP.
+	// provided means that the last master sends the table as messages. Those of Apache Mesos don't.
 	provided bool
 	// source is the source of the table that the guard was last told to use.
 	source  local.PortSourceChanged_Source

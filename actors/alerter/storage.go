@@ -14,14 +14,13 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/trouble/kinds"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // storage tracks the differences between the alerter's state and the registry.
 type storage struct {
 	loaded bool
-	// enabled is false until the first receiver or silence. Earlier versions can't read the entries, so a cluster that
-	// doesn't use notifications keeps its history only in memory, and can still be downgraded.
+	// enabled is false until the first receiver or silence. A cluster that doesn't use notifications keeps its history only in memory.
 	enabled bool
 	// serial is the highest number in a key.
 	serial  uint64
@@ -90,7 +89,7 @@ func (a *Alerter) entriesFetched(ctx actors.Context, fetched *local.EntriesFetch
 		case record.Silence != nil:
 			a.silences.Set(entry.Key, record.Silence)
 		case record.Problem.GetTrouble() != nil:
-			kinds.UpgradeStored(record.Problem.Trouble)
+			migrate(record.Problem.Trouble)
 			p := &problem{record: record.Problem, confirmed: true, lastSeen: ctx.Now().Unix()}
 			p.blind = p.detection()
 			a.problems.Set(entry.Key, p)
@@ -98,6 +97,13 @@ func (a *Alerter) entriesFetched(ctx actors.Context, fetched *local.EntriesFetch
 		_, number, _ := strings.Cut(entry.Key, "-")
 		serial, _ := strconv.ParseUint(number, 10, 64)
 		a.storage.serial = max(a.storage.serial, serial)
+	}
+}
+
+// migrate sets the observer of a problem that a master up to version 0.2.0 has stored. Its summary begins with the agent or framework.
+func migrate(one *trouble.Trouble) {
+	if source, _, found := strings.Cut(one.Summary, ": "); found && one.Observer == "" {
+		one.Observer = source
 	}
 }
 

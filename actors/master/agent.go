@@ -94,7 +94,7 @@ func (a *agent) active() bool { return a.connected && !a.deactivated && a.impedi
 // software describes the agent program. It is immutable, and shared between agents, because it is usually the same.
 type software struct {
 	version       string // of Mesos
-	troupeVersion string // see version.Reported
+	troupeVersion string // see version.Reported; empty for Apache Mesos
 	capabilities  []*mesos.AgentInfo_Capability
 }
 
@@ -299,3 +299,5 @@ func hostOf(pid actors.PID) string {
 	host := pid.Address[:max(strings.LastIndexByte(pid.Address, ':'), 0)]
 	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 }
+
+func (s *software) isMesos() bool { return s.troupeVersion == "" }

@@ -9,13 +9,12 @@ import (
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/trouble"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // This file decides which of two machines with the same agent ID may register. A machine that keeps running next to the registered
 // one is a clone. Its agent remembers this decision until it restarts or is admitted, so the decision survives a failover and a
-// restore of the masters. Only this master remembers it for an outdated agent.
+// restore of the masters. Only this master remembers it for an agent of Apache Mesos.
 
 type refusedMachine struct {
 	agentID string
@@ -91,9 +90,9 @@ func reportedCopies(msg *wire.ReregisterAgent, pid actors.PID) []*wire.VolumeCop
 	return copiesOf(msg.GetAgent().GetId().GetValue(), hostOf(pid), resources.New(msg.GetCheckpointedResources()...), msg.GetVolumes().GetVolumes())
 }
 
-// refuseClone notifies an agent that another machine has its ID, unless the agent is too old to know the message.
+// refuseClone notifies an agent that another machine has its ID, unless it is one of Apache Mesos.
 func refuseClone(ctx actors.Context, pid actors.PID, troupeVersion string) {
-	if version.Level(troupeVersion) >= volumes.Level {
+	if troupeVersion != "" {
 		ctx.Send(pid, &wire.CloneRefused{})
 	}
 }

@@ -70,8 +70,6 @@ func (m *Master) beginHostMaintenance(ctx actors.Context, msg *local.HandleHostM
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "the list of hosts exceeds %d bytes; name fewer hosts", largestInfo/2)
 	case ongoing == nil && removed != nil && wanted.Action != local.HostMaintenance_REMOVE:
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "%s has left the cluster; repeat the command without it", removed.Name)
-	case ongoing == nil && msg.Outdated != "":
-		return maintenanceOutcome(local.HostMaintenanceDecided_OUTDATED, "%s", msg.Outdated)
 	case ongoing == nil:
 		created.Id, created.Principal, created.StartTime, created.StepTime = ctx.NewID(), msg.Principal, seconds(ctx.Now()), seconds(ctx.Now())
 		m.hostMaintenance = created

@@ -11,7 +11,6 @@ import (
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -29,11 +28,10 @@ type Master struct {
 
 	// recovered is set after the registry was read. Before that, calls are rejected, registrations of agents wait, and
 	// other messages are dropped.
-	recovered     bool
-	waiting       ordered.Map[actors.PID, actors.Message] // last message of each agent that registered early
-	startTime     time.Time
-	registry      pendingRegistry
-	referenceGate referenceGate
+	recovered bool
+	waiting   ordered.Map[actors.PID, actors.Message] // last message of each agent that registered early
+	startTime time.Time
+	registry  pendingRegistry
 	// revisionWatchers is indexed by the ID of the framework. hasNewRevisions means that one may need a response in this turn.
 	revisionWatchers ordered.Map[string, *revisionWatcher]
 	hasNewRevisions  bool
@@ -171,12 +169,6 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.NodeDisconnected:
 		m.lost(ctx, msg.GetPid())
 		m.network.disconnected(msg.GetPid())
-	case *local.ClusterVersions:
-		m.network.outdated = ""
-		if err := version.Network.Check(msg); err != nil {
-			m.network.outdated = err.Error()
-		}
-		m.reviewReferenceGate(ctx, msg)
 	case *local.ServersResolved:
 		m.ports.servers = msg.Servers
 	case *local.UpdateWhitelist:
@@ -233,8 +225,6 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.pruneImages(ctx, msg)
 	case *wire.ImagesPruned:
 		m.imagesPruned(ctx, msg)
-	case *local.PollPortTable:
-		ctx.Reply(m.pollPortTable(ctx, msg))
 
 	// Messages from frameworks.
 	case *wire.SyncVolumes:

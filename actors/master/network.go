@@ -27,8 +27,6 @@ type network struct {
 	publisher    string
 	blocks       map[string]*routing.Host // by agent ID; replaced, never modified
 	nextBlock    int
-	// outdated is the reason why a launch may not start the network yet; empty if it may.
-	outdated string
 	// departed contains agents that were forgotten in this turn.
 	departed []string
 	// revoked contains the addresses of revoked agents, until their connections end. They can't authenticate again.
@@ -65,9 +63,9 @@ type router struct {
 func (m *Master) receiveNetwork(ctx actors.Context, msg actors.Message) bool {
 	switch msg := msg.(type) {
 	case *wire.JoinNetwork:
-		ctx.Reply(m.joinNetwork(ctx, caller{pid: ctx.Sender()}, msg, ""))
+		ctx.Reply(m.joinNetwork(ctx, caller{pid: ctx.Sender()}, msg))
 	case *local.HandleJoinNetwork:
-		ctx.Reply(m.joinNetwork(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request, msg.Outdated))
+		ctx.Reply(m.joinNetwork(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request))
 	case *local.ShowNetwork:
 		ctx.Reply(m.showNetwork(msg.WithTable))
 	case *local.CloseTunnel:
@@ -113,8 +111,8 @@ func (m *Master) whyDisabled() string {
 	return ""
 }
 
-// joinNetwork handles a framework's request. outdated is the reason why nothing new may be stored yet, if any.
-func (m *Master) joinNetwork(ctx actors.Context, from caller, request *wire.JoinNetwork, outdated string) *wire.NetworkJoined {
+// joinNetwork handles a framework's request.
+func (m *Master) joinNetwork(ctx actors.Context, from caller, request *wire.JoinNetwork) *wire.NetworkJoined {
 	n, joined := &m.network, &wire.NetworkJoined{Sequence: request.GetSequence()}
 	f := m.frameworks.Get(request.GetFrameworkId())
 	if a := authenticate(f, from); a != accepted {
@@ -122,10 +120,6 @@ func (m *Master) joinNetwork(ctx actors.Context, from caller, request *wire.Join
 		return joined
 	}
 	if joined.Disabled = m.whyDisabled() != ""; joined.Disabled {
-		return joined
-	}
-	if n.addressRange == "" && outdated != "" {
-		joined.Refusal = outdated
 		return joined
 	}
 	var err error

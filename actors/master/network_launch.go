@@ -27,9 +27,6 @@ func (acc *acceptance) validateNetwork(containers ...*mesos.ContainerInfo) error
 		if err := m.mayJoinNetwork(acc.framework, acc.rights); err != nil || m.network.addressRange != "" {
 			return err
 		}
-		if m.network.outdated != "" {
-			return refusef("%s", m.network.outdated)
-		}
 		_, err := m.chooseRange()
 		return err
 	}
@@ -81,7 +78,7 @@ func (m *Master) requestBlock(ctx actors.Context, f *framework, accept *schedule
 		return false
 	}
 	o, found := m.findOffer(accept.OfferIds[0])
-	if !found || n.addressRange == "" && (n.outdated != "" || m.startNetwork(ctx) != nil) {
+	if !found || n.addressRange == "" && m.startNetwork(ctx) != nil {
 		return false // The validation of the launch reports the reason.
 	}
 	return n.blocks[o.agent().id].GetPublicKey() != nil && n.table.Hosts[o.agent().id] == nil

@@ -48,7 +48,6 @@ type portTable struct {
 	// outdated contains the agents whose entries in table may differ from their state.
 	outdated ordered.Map[string, bool]
 	pause    actors.Timer
-	polled   portVersions
 }
 
 // reportedHost is the last report of an agent. It includes the agent's description and address, which the table still needs while the
@@ -166,7 +165,6 @@ func (m *Master) sendPorts(ctx actors.Context) {
 	if p.table.Apply(change); isForAll {
 		p.hosts = nil
 	}
-	p.polled.advance(&p.table, change, isForAll)
 	byGroup := map[string][]*routing.GroupPorts{}
 	for _, entry := range change.Ports {
 		byGroup[entry.Group] = append(byGroup[entry.Group], entry)

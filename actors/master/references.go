@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/service"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -46,12 +45,6 @@ func (p *publishedReferences) storedState() references.State {
 	return p.state
 }
 
-// referenceGate keeps references and stop grants out of the registry until all servers are upgraded, because earlier versions can't read
-// these entries. isUsed means that the registry already contains references, so waiting would no longer help.
-type referenceGate struct{ isUpgraded, isUsed bool }
-
-func (g referenceGate) isOpen() bool { return g.isUpgraded || g.isUsed }
-
 // These limits apply to the references of a framework that belongs to a group. The unit is bytes. maxGroupReferences also counts the
 // other confined frameworks of the same top-level group.
 const (
@@ -75,7 +68,7 @@ func (m *Master) outdateReferences(f *framework) {
 		p.state = references.State_MISSING
 	}
 	if service.IsFormer(f.info) {
-		// The service was downgraded, and publishes nothing. Its entries remain until it publishes again or is removed.
+		// The original Marathon or Chronos has taken over, and publishes nothing. The entries remain until the next publication or removal.
 		p.state = references.State_UNPUBLISHED
 	}
 	m.expectReferences(f)
@@ -230,9 +223,7 @@ func (m *Master) storeReferences(ctx actors.Context, f *framework, changes []*re
 			names = append(names, name)
 		}
 	}
-	if p.isStored = m.referenceGate.isOpen() || p.groups.Len() == 0; !p.isStored {
-		return
-	}
+	p.isStored = true
 	var put []*references.Stored
 	var obsolete []string
 	for _, name := range distinct(names) {
@@ -293,7 +284,7 @@ func (m *Master) changeReferences(ctx actors.Context, put []*references.Stored, 
 			size += proto.Size(put[n])
 		}
 		send(&local.ChangeReferences{Put: put[:n]})
-		put, m.referenceGate.isUsed = put[n:], true
+		put = put[n:]
 	}
 	for keys := range slices.Chunk(obsolete, changedAtOnce) {
 		send(&local.ChangeReferences{Delete: keys})
@@ -302,19 +293,6 @@ func (m *Master) changeReferences(ctx actors.Context, put []*references.Stored, 
 
 // changedAtOnce is the maximum number of entries that one operation changes.
 const changedAtOnce = 500
-
-// reviewReferenceGate stores the references that have waited for the end of an upgrade.
-func (m *Master) reviewReferenceGate(ctx actors.Context, versions *local.ClusterVersions) {
-	if m.referenceGate.isUpgraded = version.References.Check(versions) == nil; !m.referenceGate.isUpgraded {
-		return
-	}
-	for _, f := range m.frameworks.All() {
-		if f.references.state == references.State_COMPLETE && !f.references.isStored {
-			m.storeReferences(ctx, f, nil)
-			m.store(ctx, f.remember(), &response{})
-		}
-	}
-}
 
 // forgetReferences deletes the entries of a removed framework. Call it after the removal was sent to the registrar, so that a crash
 // never leaves the framework without its references.
@@ -334,7 +312,6 @@ func (m *Master) forgetReferences(ctx actors.Context, f *framework) {
 // recoverReferences assigns the stored entries, which are sorted by key, to the recovered frameworks. It deletes the entries of unknown
 // frameworks.
 func (m *Master) recoverReferences(ctx actors.Context, entries []*references.Stored) {
-	m.referenceGate.isUsed = len(entries) > 0
 	var orphans []string
 	for _, entry := range entries {
 		f := m.frameworks.Get(entry.FrameworkId)

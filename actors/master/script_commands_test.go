@@ -81,7 +81,7 @@ func agentInfo(t *testing.T, d *datadriven.TestData) *mesos.AgentInfo {
 func (s *script) register(t *testing.T, d *datadriven.TestData) actortest.Effects {
 	msg := &wire.RegisterAgent{Agent: agentInfo(t, d), Version: proto.String(arg(d, "version", "1.12.0")), AgentCapabilities: agentCapabilities(d)}
 	if d.HasArg("level") {
-		msg.TroupeVersion = new("0.1.0+" + arg(d, "level", ""))
+		msg.TroupeVersion = new("0.4.0+" + arg(d, "level", ""))
 	}
 	if d.HasArg("former") {
 		msg.FormerAgentId = &mesos.AgentID{Value: proto.String(arg(d, "former", ""))}

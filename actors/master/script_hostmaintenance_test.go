@@ -13,7 +13,7 @@ import (
 // Commands of scripts for the maintenance of hosts. Changes are stored immediately. The output has the stored changes in their order, and
 // the response.
 //
-//	begin REBOOT agent1 … [target=…] [outdated=…]
+//	begin REBOOT agent1 … [target=…]
 //	phase agent1 DOWN [boot=1] [ignore] [id=…]
 //	cancel [id=…]
 func (s *script) maintenanceCommand(d *datadriven.TestData) string {
@@ -35,7 +35,7 @@ func (s *script) maintenanceCommand(d *datadriven.TestData) string {
 		request.Change = &local.ChangeHostMaintenance_Cancel{Cancel: true}
 	}
 	var out strings.Builder
-	effects := s.receive("gateway", &local.HandleHostMaintenance{Request: request, Principal: "ann", Outdated: arg(d, "outdated", "")})
+	effects := s.receive("gateway", &local.HandleHostMaintenance{Request: request, Principal: "ann"})
 	early := len(effects)
 	for i, e := range append(effects, s.store("")...) {
 		switch msg := e.Msg.(type) {

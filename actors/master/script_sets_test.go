@@ -14,13 +14,12 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/sets"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Commands of scripts for the set db of the framework fw1. The ID of a task is db-NUMBER, with any suffix after a dot.
 //
-//	set [size=3] [limit=1] [outdated]        a new master with agent1 to agent3, and the framework; without output
+//	set [size=3] [limit=1]                   a new master with agent1 to agent3, and the framework; without output
 //	start db-0=agent1 …                      launch members, whose checks pass at once; without output
 //	health db-0 true|false [unacknowledged]  an update with the result of its check; without output
 //	end db-0                                 its terminal update, acknowledged; without output
@@ -48,9 +47,7 @@ func (s *script) setCommand(t *testing.T, d *datadriven.TestData) (effects actor
 		for _, line := range []string{"master", "register agent1", "register agent2", "register agent3", "subscribe fw1 checkpoint timeout=1000h"} {
 			do("%s", line)
 		}
-		if s.agentOfTask = map[string]string{}; !d.HasArg("outdated") {
-			do("send gateway\nlocal.ClusterVersions servers { version: %q }", version.Reported())
-		}
+		s.agentOfTask = map[string]string{}
 		do("send fw1\n"+`wire.PublishReferences framework_id: "m-0000" revision: 1 complete: true groups { name: "/" definitions { id: "db" set { size: %s max_unavailable: %s } } }`,
 			arg(d, "size", "3"), arg(d, "limit", "1"))
 		s.store("")

@@ -131,7 +131,7 @@ func (m *Master) reviewDrain(ctx actors.Context, a *agent) {
 	switch {
 	case obstacle == nil:
 		m.storePolicy(ctx, a.agentID, policy{deactivated: true, drain: a.drain}, actors.PID{})
-	case len(first) > 0 && m.referenceGate.isOpen():
+	case len(first) > 0:
 		var entries []*sets.Grant
 		for _, t := range first {
 			entries = append(entries, m.grantStop(ctx, t, &sets.Stop{GracePeriod: drainGrace(a.drain.GetConfig(), t)}))

@@ -14,7 +14,6 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/sets"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -47,10 +46,6 @@ func (m *Master) stopMembers(ctx actors.Context, from caller, msg *wire.StopMemb
 	f, response := m.frameworks.Get(msg.GetFrameworkId()), &wire.StopsDecided{Sequence: msg.GetSequence()}
 	if a := authenticate(f, from); a != accepted {
 		response.Error = a.message
-	} else if !m.referenceGate.isOpen() {
-		response.Error = version.Sets.Name + " can't be used until all masters and services are upgraded; see `troupe masters`"
-	}
-	if response.Error != "" {
 		ctx.Reply(response)
 		return
 	}

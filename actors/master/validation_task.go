@@ -196,25 +196,16 @@ func validateID(id string) error {
 	return nil
 }
 
-func levelOfHostTask(info *mesos.TaskInfo) int {
-	for _, variable := range info.GetCommand().GetEnvironment().GetVariables() {
-		if variable.GetName() == hosttask.ScriptVariable {
-			return version.ScriptFiles.Level
-		}
-	}
-	return version.HostTasks.Level
-}
-
-// validateLevel refuses a task that needs a later version of the agent. A scheduler can get an offer from an agent before
-// it learns the agent's version.
+// validateLevel refuses a task that needs Troupe's agent, or a later version of it. A scheduler can get an offer from an agent
+// before it learns the agent's version.
 func (a *agent) validateLevel(info *mesos.TaskInfo) error {
-	if hosttask.Submitter(info.GetLabels()) != "" && version.Level(a.troupeVersion) < levelOfHostTask(info) {
+	if hosttask.Submitter(info.GetLabels()) != "" && a.isMesos() {
 		return termination.WithCause(termination.UnsuitableHost,
-			refusef("Task refused, because %sits agent has an earlier version of Troupe; upgrade it", hosttask.Unsuitable))
+			refusef("Task refused, because %sits agent is one of Apache Mesos; replace it with Troupe's", hosttask.Unsuitable))
 	}
 	for _, image := range images.In(cmp.Or(info.GetContainer(), info.GetExecutor().GetContainer())) {
-		if version.Level(a.troupeVersion) < version.PushedImages.Level {
-			return refusef("The image %s needs a later version of Troupe than agent %s has; upgrade that host", image, a.hostname())
+		if a.isMesos() {
+			return refusef("The image %s needs Troupe, but agent %s is one of Apache Mesos", image, a.hostname())
 		}
 	}
 	for _, label := range info.GetLabels().GetLabels() {

@@ -10,7 +10,6 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -149,7 +148,7 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 				users = a.volumeUsers()
 			}
 			id := volumes.ID(c)
-			c.Tasks, c.Unrecorded = users[id], version.Level(a.troupeVersion) < volumes.Level || volumes.Label(c).Name == ""
+			c.Tasks, c.Unrecorded = users[id], a.isMesos() || volumes.Label(c).Name == ""
 			c.LastWriter = a.lastWriters.Get(id)
 			present[id] = present[id] || c.GetFound().GetRecord() != nil && volumes.Supersedes(c.Found.Record, m.volumes.latest.Get(id).GetFound().GetRecord())
 			copies = append(copies, c)

@@ -202,7 +202,7 @@ func (m *Master) locateVolumesFor(f *framework, claims []*wire.VolumeClaim) []*w
 	for i, location := range locations {
 		problem, isHandled := problems[location.Name]
 		if !isHandled {
-			problem = fmt.Sprintf("volume %s is waiting for Marathon; if this lasts, check that `troupe frameworks` lists %s, with version 0.3.0 or later",
+			problem = fmt.Sprintf("volume %s is waiting for Marathon; if this lasts, check that `troupe frameworks` lists %s",
 				location.Name, volumes.DefaultManager)
 		}
 		if requested[location.Name] && problem != "" {

@@ -10,7 +10,7 @@ import (
 
 // The registrar only stores the state of the alerter. The master's actor doesn't get it.
 
-// prefixAlert ends with the number of the format. Earlier versions reject these entries.
+// prefixAlert ends with the number of the format.
 const prefixAlert = "alert-1/" // <key of the alerter>: alerts.Record
 
 func setAlertEntries(o *overlay, op *local.SetAlertEntries) bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-project/troupe/messages/references"
 )
 
-// These keys contain the number of their format. Versions up to 0.2.0 reject the entries.
+// These keys contain the number of their format.
 const (
 	prefixReference    = references.KeyPrefix + "1/" // <key>: references.Stored
 	prefixStopGrant    = "stop/1/"                   // <key>: sets.Grant

@@ -8,7 +8,7 @@ import (
 
 // The registrar only stores the list of joined hosts. The master's actor doesn't get it; see cluster/invitation.
 
-// prefixJoinedHost ends with the number of the format. Earlier versions reject these entries.
+// prefixJoinedHost ends with the number of the format.
 const prefixJoinedHost = "joined-host-1/" // <name>: local.JoinedHost
 
 func setJoinedHosts(o *overlay, op *local.SetJoinedHosts) bool {

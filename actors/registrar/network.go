@@ -5,7 +5,7 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// Entries of the network "troupe". They exist only after its first use, because earlier versions reject them.
+// Entries of the network "troupe". They exist only after its first use.
 const (
 	keyNetwork        = "network"       // routing.Allocation without hosts
 	prefixNetworkHost = "network-host/" // <agent id>: routing.Host

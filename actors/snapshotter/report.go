@@ -125,8 +125,8 @@ func (s *Snapshotter) missingText() string {
 		len(s.storage.record.Missing), s.settings().Repository)
 }
 
-// stalled returns the job for a subject if it should have ended long ago; nil otherwise. Agents of version 0.2.0 never end a job that
-// hangs.
+// stalled returns the job for a subject if it should have ended long ago; nil otherwise. An agent ends a job that hangs, but
+// may hang itself.
 func (s *Snapshotter) stalled(subject string) *job {
 	return ordered.First(s.jobs, func(j *job) bool {
 		return j.sent != nil && !j.isExclusive() && subjects[j.kind] == subject && s.uptime-j.started > stallTime

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// storage contains the registry's entry. A cluster without a setup has none, and can still be downgraded.
+// storage contains the registry's entry. A cluster without a setup has none.
 type storage struct {
 	loaded bool
 	record *snapshots.Record

@@ -1,16 +1,12 @@
 package api
 
 import (
-	"context"
-	"net"
 	"net/http"
-	"slices"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // hostMaintenance handles local.HostMaintenancePath. If the master refuses a change, the response has the status 200, and its body
@@ -30,9 +26,6 @@ func (m *Master) hostMaintenance(w http.ResponseWriter, r *http.Request) {
 	}
 	if begin := call.Request.GetBegin(); begin != nil {
 		access.Note(r, "begin="+begin.Action.Verb())
-		if err := m.checkMaintenanceVersions(r.Context(), begin); err != nil {
-			call.Outdated = err.Error()
-		}
 	} else if host := call.Request.GetAdvance(); host != nil {
 		access.Note(r, "host="+host.Name, "phase="+host.Phase.String())
 	}
@@ -42,17 +35,4 @@ func (m *Master) hostMaintenance(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	handler.SendMessage(w, r, decision)
-}
-
-// checkMaintenanceVersions returns an error if a server must be upgraded before a maintenance can begin. The missing servers of a host
-// don't prevent its removal: they can't be upgraded, and may have been lost before they reported their versions.
-func (m *Master) checkMaintenanceVersions(ctx context.Context, maintenance *local.HostMaintenance) error {
-	if m.versions == nil || maintenance.Action != local.HostMaintenance_REMOVE {
-		return m.versions.Check(ctx, version.HostMaintenance)
-	}
-	staying := slices.DeleteFunc(slices.Clone(m.versions(ctx, "").Servers), func(server *local.ServerVersion) bool {
-		address, _, _ := net.SplitHostPort(server.Address)
-		return server.Missing && slices.ContainsFunc(maintenance.Hosts, func(host *local.MaintainedHost) bool { return host.Name == address })
-	})
-	return version.HostMaintenance.Check(&local.ClusterVersions{Servers: staying})
 }

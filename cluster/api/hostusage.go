@@ -66,7 +66,7 @@ func (m *Master) hostUsage(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// measureAgents reads a path of the agents that a request selects. It omits those that don't respond, and those of earlier versions.
+// measureAgents reads a path of the agents that a request selects. It omits those that don't respond, and those of Apache Mesos.
 func measureAgents[Response any](m *Master, w http.ResponseWriter, r *http.Request, path string) (responses []Response, ok bool) {
 	agents := slices.Clone(m.view.Agents(access.Rights(r)))
 	if ids := r.URL.Query()["agent_id"]; len(ids) > 0 { // web.Query keeps only one value

@@ -11,12 +11,12 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -29,7 +29,7 @@ func (m *Master) imageEndpoints() []endpoint {
 		{images.PrunePath, byGroup, "POST removes old images with the versions of apps that name them: below, keep and dry_run.", m.pruneImages},
 		{images.PlatformPath, byGroup, "The number of agents with each platform, and the most common one. With content=true, also whether all nodes can mount images.", func(w http.ResponseWriter, r *http.Request) {
 			platforms := m.config.Images.Platforms(r.Context())
-			platforms.Content = web.Query(r).Get("content") == "true" && m.supportsContent(r.Context())
+			platforms.Content = web.Query(r).Get("content") == "true" && m.supportsContent()
 			sendImageResult(w, r, platforms, nil)
 		}},
 		{imagestore.NodePath, access.Rule{}, "Pushed images for other masters and for agents, which authenticate with tokens of their own.", m.config.Images.ServeNode},
@@ -141,15 +141,9 @@ func sendImageResult(w http.ResponseWriter, r *http.Request, result any, err err
 	web.JSON(w, r, web.NewBody(web.PlainJSON(result)))
 }
 
-// supportsContent reports whether all servers and registered agents can use content images.
-func (m *Master) supportsContent(ctx context.Context) bool {
-	_, others := m.view.AgentVersions(version.Reported())
-	for _, reported := range others {
-		if version.Level(reported) < version.ImageVolumes.Level {
-			return false
-		}
-	}
-	return m.versions.Check(ctx, version.ImageVolumes) == nil
+// supportsContent reports whether all registered agents can use content images. Those of Apache Mesos can't.
+func (m *Master) supportsContent() bool {
+	return !slices.ContainsFunc(m.view.Agents(nil), (*view.Agent).IsMesos)
 }
 
 // ImageLeadership implements imagestore.Config.Leadership. It is not meant for use outside Troupe.

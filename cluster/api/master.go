@@ -153,7 +153,7 @@ func NewMaster(config MasterConfig) *Master {
 		config.Principal = access.Name
 	}
 	config.Streams = cmp.Or(config.Streams, "stream")
-	m := &Master{config: config, view: view.NewOfMaster()}
+	m := &Master{config: config, view: view.NewOfMaster(time.Now)}
 	m.view.Timers = cmp.Or(config.Timers, m.view.Timers)
 	if len(config.Hooks) > 0 {
 		m.view.Lost = func(agent *mesos.AgentInfo) { config.Messenger.Send(config.LossesPID, agent) }
@@ -228,7 +228,7 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	case who.IsUndecided() && query.Get("acls") == "true":
 		web.NoLeader("").Send(w)
 		return
-	case who.IsLimited() && query.Get("grants") != "true": // A daemon of an earlier version would ignore the limits.
+	case who.IsLimited() && query.Get("grants") != "true": // A client that doesn't ask for the limits would ignore them.
 		web.Refuse(http.StatusForbidden, who.Name+" is limited to groups, which the client doesn't support; upgrade it").Send(w)
 		return
 	}

@@ -89,8 +89,6 @@ func (m *Master) endpoints() endpoints {
 		{"/network/explain", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The first reason why an app can't reach another on the network troupe: app=ID and to=NAME:PORT.", m.explainConnection},
 		{routing.AppPortsPath, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(), "Who can reach the ports of an app's tasks: app=ID.", m.appPorts},
-		{routing.PortTablePath, access.Rule{},
-			"POST returns the hosts and ports for the packet filters of an agent of version 0.2.0, which authenticates with a token from its registration.", m.portTable},
 		{"/network/revoke", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
 			"POST closes the tunnel of a host whose credentials were revoked: hostname=NAME or ip=ADDRESS.", m.closeTunnel},
 		{"/masters", access.Needs(rights.ViewFlags).In(access.ReadOnly), "All masters, beginning with the leader, and the log position of each.", m.masters},

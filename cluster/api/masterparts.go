@@ -9,7 +9,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/explainapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/grantapi"
-	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/instances"
 	"github.com/troupe-project/troupe/cluster/api/internal/login"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
@@ -22,7 +21,6 @@ import (
 
 // parts contains the parts of a Master that have their own packages. Like the Master, they last for one term.
 type parts struct {
-	versions  handler.Versions
 	toAgents  *agentapi.Client
 	services  *services.Directory
 	workloads *workloads.Index
@@ -40,19 +38,18 @@ type parts struct {
 // connectParts creates the parts, each after those that it uses.
 func (m *Master) connectParts() {
 	c := &m.config
-	m.versions = c.Versions
 	m.toAgents = &agentapi.Client{View: m.view, Transport: c.ToAgents.transport(), Scheme: cmp.Or(c.ToAgents.Scheme, "http"), Proven: c.ToAgents.Proven}
 	m.services = &services.Directory{View: m.view, Access: c.Access, Principals: c.ServicePrincipals, Transport: services.NewTransport(m.toAgents.Transport)}
 	m.workloads = &workloads.Index{View: m.view, Access: c.Access, Services: m.services, HasServices: len(c.ServicePrincipals) > 0}
 	m.secrets = &secretapi.Server{
-		Store: c.Secrets, View: m.view, Messenger: c.Messenger, Actor: c.Actor, Agents: m.toAgents, Inputs: m.workloads, Versions: m.versions,
+		Store: c.Secrets, View: m.view, Messenger: c.Messenger, Actor: c.Actor, Agents: m.toAgents, Inputs: m.workloads,
 		Access: c.Access, Principal: c.Principal, ServicePrincipals: c.ServicePrincipals, Log: c.Log,
 	}
 	m.secrets.WatchRevisions()
-	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Versions: m.versions, Inputs: m.workloads.ServeInputs, Now: c.Now, Joined: c.Joined}
+	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Inputs: m.workloads.ServeInputs, Now: c.Now, Joined: c.Joined}
 	m.snapshots = snapshotapi.New(snapshotapi.Config{
 		View: m.view, Messenger: c.Messenger, Snapshotter: c.Snapshotter, Agents: m.toAgents, Services: m.services, Secrets: m.secrets, Images: c.Images,
-		CopyState: m.copyState, Versions: m.versions, Principal: c.Principal,
+		CopyState: m.copyState, Principal: c.Principal,
 	})
 	why := &explain.Explainer{
 		View: m.view, Messenger: c.Messenger, Allocator: c.Allocator, MaxExecutors: c.MaxExecutors,
@@ -63,10 +60,10 @@ func (m *Master) connectParts() {
 	m.alerts = alertapi.New(alertapi.Config{
 		View: m.view, Messenger: c.Messenger, Alerter: c.Alerter, Troubles: m.troubles, Secrets: m.secrets,
 		OwnKnown: m.lookups.areKnown, SnapshotsKnown: m.snapshots.KnowsTroubles, Members: c.Members, Masters: c.Masters, Egress: c.Egress,
-		Versions: m.versions, Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
+		Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
 	})
 	m.instances = &instances.Server{
-		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked, Versions: m.versions,
+		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked, Versions: c.Versions,
 		KindByName: m.services.KindByName, Firewalls: m.firewalls, Leads: m.leads, Ready: m.ready, NameMasters: m.nameMasters, Principal: c.Principal, BodyLimit: c.BodyLimit,
 		Published: m.secrets.CommitRevisions,
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -39,9 +38,6 @@ func (m *Master) joinNetwork(w http.ResponseWriter, r *http.Request) {
 	if refusal := web.ReadCall(w, r, call.Request, m.config.BodyLimit); refusal != nil {
 		refusal.Send(w)
 		return
-	}
-	if err := m.versions.Check(r.Context(), version.Network); err != nil {
-		call.Outdated = err.Error()
 	}
 	joined, err := askMaster[*wire.NetworkJoined](r.Context(), m, call)
 	if err != nil {

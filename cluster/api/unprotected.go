@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// enforcesHeader in a request to /health asks whether the daemon applies grants. Earlier versions don't answer.
+// enforcesHeader in a request to /health asks whether the daemon applies grants. Those of Apache Mesos don't answer.
 const enforcesHeader = "Troupe-Enforces-Grants"
 
 // agentProbes contains what the agents have answered. Their flags change only with a restart, after which they register

@@ -27,7 +27,7 @@ import (
 const instancesPath = "/instances"
 
 // ErrNothingKept means that these masters store no data for frameworks, because there is only one, they use ZooKeeper,
-// or they are older.
+// or they are those of Apache Mesos.
 var ErrNothingKept = errors.New("these masters don't store framework state")
 
 // Instances connects an instance of a framework to the masters, which elect the leading instance and store the
@@ -95,7 +95,7 @@ func (s *Scheduler) askInstances(call *local.InstanceCall, known, stream string,
 	}
 	defer response.Body.Close()
 	// A subscription finds its master by itself.
-	if call.GetSyncVolumes() == nil && call.GetVolumes() == nil && call.GetPublishReferences() == nil && call.GetStopMembers() == nil && call.GetWatchRevisions() == nil {
+	if call.GetSyncVolumes() == nil && call.GetPublishReferences() == nil && call.GetStopMembers() == nil && call.GetWatchRevisions() == nil {
 		s.learnMasters(response.Header.Get(calls.MastersHeader))
 	}
 	content, err := io.ReadAll(response.Body)
@@ -151,12 +151,6 @@ func (i *Instances) Versions(known string) (versions *local.ClusterVersions, dig
 		err = version.CheckFloor("the leading master", answer.GetVersions().GetUsualVersion())
 	}
 	return answer.GetVersions(), digest, err
-}
-
-// Volumes returns the framework's named volumes on the connected agents.
-func (i *Instances) Volumes() (*local.ClusterVolumes, error) {
-	answer, err := i.ask(&local.InstanceCall{Call: &local.InstanceCall_Volumes{Volumes: &local.ListVolumes{Framework: i.framework}}})
-	return answer.GetVolumes(), err
 }
 
 // Close cancels pending requests.
@@ -244,8 +238,8 @@ const reportInterval = 3 * time.Second
 func (i *Instances) Follow(master string) { i.way.Follow(master) }
 
 // Report reports until ctx ends that the instance is running, for instances that elect their leader in ZooKeeper.
-// Otherwise, operators would notice a lost standby only when they need it. Errors are ignored, because older masters
-// and those of Mesos don't accept reports.
+// Otherwise, operators would notice a lost standby only when they need it. Errors are ignored, because masters of
+// Apache Mesos don't accept reports.
 func (i *Instances) Report(ctx context.Context) {
 	defer i.Close()
 	report := func(leaves bool) {

@@ -26,7 +26,7 @@ func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PI
 		case err == nil && response != nil:
 		case err == nil:
 			response = &wire.ReferencesPublished{Revision: request.Revision, Error: new("unexpected response")}
-		case statusOf(err) < http.StatusInternalServerError && s.isBelow(master, version.References.Level):
+		case statusOf(err) < http.StatusInternalServerError && s.isMesos(master):
 			response = &wire.ReferencesPublished{Revision: request.Revision, Unsupported: new(true)}
 		default:
 			response = &wire.ReferencesPublished{Revision: request.Revision, Error: new(err.Error())}
@@ -35,14 +35,14 @@ func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PI
 	}()
 }
 
-// isBelow reports whether a master's version is known to be below a level of version.Features. A refused call doesn't prove this,
-// because an outdated standby may have sent the refusal.
-func (s *Scheduler) isBelow(master string, level int) bool {
+// isMesos reports whether a master is known to be one of Apache Mesos. A refused call doesn't prove this, because a standby may have
+// sent the refusal.
+func (s *Scheduler) isMesos(master string) bool {
 	e := s.send(askFor)
 	defer s.end(e)
 	node := rest.Client{HTTP: s.http, URL: s.config.Scheme + "://" + master, Header: http.Header{version.Header: {version.Reported()}}}
 	header, err := node.Call(e, http.MethodGet, "/health", nil, nil)
-	return err == nil && version.Level(header.Get(version.Header)) < level
+	return err == nil && header.Get(version.Header) == ""
 }
 
 // stopMembers sends a request in the background, like publishReferences.
@@ -56,8 +56,8 @@ func (s *Scheduler) stopMembers(messenger actors.Messenger, from actors.PID, req
 		case err == nil && answer.GetStopsDecided() != nil:
 			response = answer.GetStopsDecided()
 		case err == nil:
-		case statusOf(err) < http.StatusInternalServerError && s.isBelow(master, version.Sets.Level):
-			response.Error = version.Sets.Name + " can't be used until the cluster is upgraded; upgrade the master at " + master
+		case statusOf(err) < http.StatusInternalServerError && s.isMesos(master):
+			response.Error = "sets of tasks can't be used until the cluster is upgraded; upgrade the master at " + master
 		default:
 			response.Error = err.Error()
 		}

@@ -63,8 +63,6 @@ type Config struct {
 
 // Scheduler is an adapter that connects one framework to its masters.
 type Scheduler struct {
-	frameworkName string // only Receive uses it
-
 	config Config
 	http   *http.Client
 	// acknowledging contains the acknowledgments in progress.
@@ -128,7 +126,7 @@ func (s *Scheduler) Receive(messenger actors.Messenger, from actors.PID, msg act
 	case *wire.JoinNetwork:
 		messenger.Send(from, s.joinNetwork(msg))
 	case *wire.SyncVolumes:
-		go func(name string) { messenger.Send(from, s.syncVolumes(msg, name)) }(s.frameworkName)
+		go func() { messenger.Send(from, s.syncVolumes(msg)) }()
 	case *wire.PublishReferences:
 		s.publishReferences(messenger, from, msg)
 	case *wire.WatchRevisions:
@@ -145,7 +143,6 @@ func (s *Scheduler) Receive(messenger actors.Messenger, from actors.PID, msg act
 func (s *Scheduler) receive(messenger actors.Messenger, from actors.PID, call *schedulerv1.Call) {
 	switch {
 	case call.GetType() == schedulerv1.Call_SUBSCRIBE:
-		s.frameworkName = call.GetSubscribe().GetFrameworkInfo().GetName()
 		s.subscribe(messenger, from, call)
 	case s.takesBatches() && !calls.StandsAlone(call.GetType()):
 		s.queue(messenger, from, call)

@@ -68,13 +68,10 @@ func (c *current) raise(next leadership, turn bool) bool {
 	}
 }
 
-// Lead is like LeadCluster, for masters whose cluster has no ID.
-func (t *Transport) Lead(epoch uint64) { t.LeadCluster("", epoch) }
-
-// LeadCluster makes this node send, with every following frame, that it leads the cluster with this ID in this epoch.
+// Lead makes this node send, with every following frame, that it leads the cluster with this ID in this epoch. The ID can be empty.
 // An epoch of 0 means that it no longer leads. All streams to nodes that obey are closed, so that no message of the
 // former epoch is sent under the new one. Streams to other masters stay open, because masters don't obey each other.
-func (t *Transport) LeadCluster(id string, epoch uint64) {
+func (t *Transport) Lead(id string, epoch uint64) {
 	next := leadership{epoch: epoch}
 	if id != "" && epoch > 0 {
 		sum := fnv.New64a()

@@ -13,8 +13,8 @@ import (
 // A node that knows a later leader rejects messages of a former one, even if that still considers itself the leader.
 func TestMessagesOfFormerLeaderAreRejected(t *testing.T) {
 	former, next, agent := begin(t), begin(t), begin(t)
-	former.wire.Lead(3)
-	next.wire.Lead(4)
+	former.wire.Lead("", 3)
+	next.wire.Lead("", 4)
 	agent.messenger.Send(former.configured("echo"), text("one"))
 	agent.expect(text("one"))
 	agent.messenger.Send(next.configured("echo"), text("two"))
@@ -31,7 +31,7 @@ func TestMessagesOfFormerLeaderAreRejected(t *testing.T) {
 // An epoch from the node's detector applies before the node has connected to the new leader.
 func TestDetectedEpoch(t *testing.T) {
 	former, agent := begin(t), begin(t)
-	former.wire.Lead(3)
+	former.wire.Lead("", 3)
 	agent.messenger.Send(former.configured("echo"), text("one"))
 	agent.expect(text("one"))
 	agent.wire.Obey(4)
@@ -39,7 +39,7 @@ func TestDetectedEpoch(t *testing.T) {
 	agent.messenger.Watch(former.configured("echo"))
 	agent.messenger.Send(former.configured("echo"), text("two"))
 	agent.expectDisconnected(former.configured("echo"))
-	former.wire.Lead(5)
+	former.wire.Lead("", 5)
 	agent.messenger.Send(former.configured("echo"), text("three"))
 	agent.expect(text("three"))
 }
@@ -48,8 +48,8 @@ func TestDetectedEpoch(t *testing.T) {
 // detector does, and then rejects messages from leaders of the former cluster.
 func TestEpochsOfDifferentClusters(t *testing.T) {
 	former, restored, agent := begin(t), begin(t), begin(t)
-	former.wire.LeadCluster("former", 9)
-	restored.wire.LeadCluster("restored", 3)
+	former.wire.Lead("former", 9)
+	restored.wire.Lead("restored", 3)
 	agent.wire.Follow(former.configured("echo").Address)
 	agent.messenger.Send(former.configured("echo"), text("one"))
 	agent.expect(text("one"))
@@ -62,7 +62,7 @@ func TestEpochsOfDifferentClusters(t *testing.T) {
 	agent.messenger.Watch(former.configured("echo"))
 	agent.messenger.Send(former.configured("echo"), text("late"))
 	agent.expectDisconnected(former.configured("echo"))
-	restored.wire.LeadCluster("restored", 2)
+	restored.wire.Lead("restored", 2)
 	agent.messenger.Watch(restored.configured("echo"))
 	agent.messenger.Send(restored.configured("echo"), text("lower"))
 	agent.expectDisconnected(restored.configured("echo"))
@@ -79,7 +79,7 @@ func TestRolledBackLeader(t *testing.T) {
 			t.Parallel()
 			brief := func(s *setting) { s.Limits.Silence = 1200 * time.Millisecond }
 			master, agent := begin(t, brief), begin(t, brief)
-			master.wire.Lead(c.epoch)
+			master.wire.Lead("", c.epoch)
 			agent.wire.Obey(9)
 			agent.wire.Follow("127.0.0.1:1")
 			if c.detected {
@@ -113,7 +113,7 @@ func TestRolledBackLeader(t *testing.T) {
 // Repeated requests to a former leader are sent with exponential backoff.
 func TestFormerLeaderIsNotRetriedImmediately(t *testing.T) {
 	former, agent := begin(t), begin(t)
-	former.wire.Lead(3)
+	former.wire.Lead("", 3)
 	agent.wire.Obey(4)
 	began := time.Now()
 	for range 6 {
@@ -130,11 +130,11 @@ func TestFormerLeaderIsNotRetriedImmediately(t *testing.T) {
 // A node that stops leading, or leads again, closes its streams, so that no message of one epoch is sent in another.
 func TestNewEpochClosesStreams(t *testing.T) {
 	leader, agent := begin(t), begin(t)
-	leader.wire.Lead(3)
+	leader.wire.Lead("", 3)
 	agent.messenger.Watch(leader.configured("echo"))
 	agent.messenger.Send(leader.configured("echo"), text("one"))
 	agent.expect(text("one"))
-	leader.wire.Lead(0)
+	leader.wire.Lead("", 0)
 	agent.expectDisconnected(leader.configured("echo"))
 }
 
@@ -144,8 +144,8 @@ func TestStreamsBetweenStandbysAreKept(t *testing.T) {
 	leader, other := begin(t, equals), begin(t, equals)
 	other.messenger.Send(leader.configured("echo"), text("one"))
 	other.expect(text("one"))
-	leader.wire.Lead(3)
-	leader.wire.Lead(0)
+	leader.wire.Lead("", 3)
+	leader.wire.Lead("", 0)
 	other.messenger.Send(leader.configured("echo"), text("two"))
 	other.expect(text("two"))
 	other.expectCount("transport/streams_opened", 1)
@@ -158,7 +158,7 @@ func TestStreamsBetweenStandbysAreKept(t *testing.T) {
 // same node leads again, it must not mistake an agent's old task list for the current one.
 func TestQueuedMessagesForFormerLeaderAreDropped(t *testing.T) {
 	leader, agent := begin(t), begin(t)
-	leader.wire.Lead(5)
+	leader.wire.Lead("", 5)
 	way, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

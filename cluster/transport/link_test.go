@@ -83,9 +83,9 @@ func TestRulesForLinkedPeers(t *testing.T) {
 // Messages for one leader must not be mistaken for messages for the next one, in either direction.
 func TestLinksEndWithTerm(t *testing.T) {
 	n := begin(t)
-	n.wire.Lead(1)
+	n.wire.Lead("", 1)
 	_, peer := linked(t, n, "agent")
-	n.wire.Lead(2)
+	n.wire.Lead("", 2)
 	select {
 	case <-peer.closed:
 	case <-time.After(patience):

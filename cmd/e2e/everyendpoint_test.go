@@ -74,7 +74,6 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/host-records", "", ok, ""},
 	{"GET", "/master/host-names", "", ok, ""},
 	{"GET", "/master/host-maintenance", "", ok, ""},
-	{"POST", "/master/port-table", "{}", http.StatusServiceUnavailable, ""},
 	{"POST", "/master/network/revoke?hostname=attic", "", ok, ""},
 	{"POST", "/master/forget-service?service=dns&host=attic", "", http.StatusNotFound, ""},
 	{"POST", "/master/failed-agent", "hostname=attic", http.StatusBadRequest, ""},

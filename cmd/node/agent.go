@@ -261,7 +261,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	n.connectImages(options, toMaster, handler)
 	jobs.Masters = rest.Client{HTTP: toMaster, Leader: storedSecrets.masters.Leader, Limit: snapshotjobs.MaxOrder}
 	n.atStop(jobs.Stop)
-	ports.Former = portfeed.Former{HTTP: toMaster, Leader: storedSecrets.masters.Leader, Token: storedSecrets.token, Authorize: options.authorize}
+	ports.Former = portfeed.Former{HTTP: toMaster, Leader: storedSecrets.masters.Leader, Authorize: options.authorize}
 	if options.Masters != nil {
 		options.Masters.Client = toMaster
 		options.Masters.Leader = func(context.Context) (string, error) {

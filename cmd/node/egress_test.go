@@ -20,7 +20,7 @@ import (
 func TestPortsOfTroupe(t *testing.T) {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, map[string]string{
-			"/slaves": `{"slaves": [{"pid": "slave(1)@198.51.100.1:6000"}]}`, "/masters": `{"members": [{"address": "198.51.100.2:7000"}]}`,
+			"/slaves": `{"slaves": [{"pid": "slave(1)@198.51.100.1:6000"}]}`,
 		}[r.URL.Path])
 	}))
 	defer master.Close()
@@ -44,10 +44,10 @@ func TestPortsOfTroupe(t *testing.T) {
 	check(true, "198.51.100.3:6001 198.51.100.3:31005 198.51.100.4:7001 198.51.100.4:4400")
 	check(false, "198.51.100.1:6000 198.51.100.3:5000")
 
-	// A master of version 0.2.0 is asked over HTTP.
+	// A master of Apache Mesos is asked over HTTP.
 	cluster.known = nil
 	feed.Former = portfeed.Former{HTTP: master.Client(), Leader: func(context.Context) (string, error) { return master.URL + "/", nil }, Authorize: func(*http.Request) {}}
 	feed.Receive(nil, actors.PID{}, &local.PortSourceChanged{Source: local.PortSourceChanged_HTTP})
-	check(true, "198.51.100.1:6000 198.51.100.1:8080 198.51.100.1:31005 198.51.100.2:7000 198.51.100.2:4400 "+master.Listener.Addr().String())
+	check(true, "198.51.100.1:6000 198.51.100.1:8080 198.51.100.1:31005 "+master.Listener.Addr().String())
 	check(false, "203.0.113.1:5050 203.0.113.1:6000 203.0.113.1:31005 198.51.100.1:5000 198.51.100.1:443")
 }

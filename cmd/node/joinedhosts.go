@@ -22,7 +22,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/hostrecord"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // joinedHosts connects the list of joined hosts to a master: to its registry, its connections and the network "troupe".
@@ -310,7 +309,7 @@ func (h *joinedHosts) Store(ctx context.Context, hosts []*local.JoinedHost, begi
 	}
 	term.mu.Lock()
 	defer term.mu.Unlock()
-	if len(term.stored) == 0 && (!begin || version.JoinedHosts.Check(h.front.versions(ctx, "")) != nil) {
+	if len(term.stored) == 0 && !begin {
 		return false, nil
 	}
 	changed := slices.DeleteFunc(slices.Clone(hosts), func(host *local.JoinedHost) bool {

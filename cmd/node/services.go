@@ -31,9 +31,6 @@ type termServices struct {
 
 	mu     sync.Mutex           // held while stored is read or written
 	stored *local.KnownServices // nil: not read yet
-	// outdated contains the outdated servers for each feature that the master's actor checks. The actor receives the versions only
-	// when this list changes. mu protects it.
-	outdated []string
 	// masters contains the masters that were last asked for their versions; nil before that.
 	masters atomic.Pointer[[]*local.ServerVersion]
 }

@@ -34,7 +34,7 @@ type term struct {
 // beginTerm starts the actors of a leading master.
 func (n *Node) beginTerm(ctx context.Context, options MasterOptions, info *mesos.MasterInfo, now election.Status) (*term, error) {
 	t := &term{node: n, began: make(chan error, 2), stopped: make(chan struct{}), over: make(chan error, 1)}
-	n.transport.LeadCluster(now.Cluster, now.Epoch)
+	n.transport.Lead(now.Cluster, now.Epoch)
 	if n.front.agreement == nil {
 		n.transport.Announce(true, nil)
 	}
@@ -149,7 +149,7 @@ func (t *term) end() {
 			t.node.runtime.StopActor(ctx, t.supervisor)
 		}
 	}
-	t.node.transport.Lead(0)
+	t.node.transport.Lead("", 0)
 	for _, closer := range slices.Backward(t.closers) {
 		closer()
 	}

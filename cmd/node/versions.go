@@ -82,12 +82,6 @@ func (f *front) askMasters(ctx context.Context, term *termServices) {
 		}
 	})
 	term.masters.Store(&masters)
-	versions := term.versions("")
-	outdated := []string{version.Outdated(versions, version.Network.Level), version.Outdated(versions, version.References.Level)}
-	if !slices.Equal(outdated, term.outdated) {
-		term.outdated = outdated
-		f.node.runtime.Messenger().Send(f.node.runtime.PID(masterName), versions)
-	}
 }
 
 // askVersions returns the versions of the members. It omits a new member that hasn't started yet: it can't lead, and would

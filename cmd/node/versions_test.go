@@ -16,7 +16,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/loopback"
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -27,7 +26,7 @@ import (
 )
 
 // The gate opens when the last server has this version. It stays open while a master is down, also after a failover, and
-// closes when that master returns with an earlier version. If that master is lost, its host can still be removed.
+// closes when that master returns with an earlier version.
 func TestUpgradeGate(t *testing.T) {
 	hosttest.Long(t)
 	t.Parallel()
@@ -105,29 +104,8 @@ func TestUpgradeGate(t *testing.T) {
 	if found := unfinishedUpgrade(await("master at " + leader)); len(found) != 1 || !strings.Contains(found[0].Text, leader) {
 		t.Errorf("the problems are %v", found)
 	}
-	// begin requests a maintenance of a host, and checks the outcome.
-	begin := func(action local.HostMaintenance_Action, host string, want local.HostMaintenanceDecided_Outcome) {
-		t.Helper()
-		hosttest.Eventually(t, fmt.Sprint(want, " for ", action, " of ", host), func() error {
-			versions, _, err := apps.Versions("")
-			if len(versions.GetServers()) == 0 {
-				return fmt.Errorf("got %v, %v", versions, err)
-			}
-			request := map[string]any{"begin": map[string]any{"action": action.String(), "hosts": []any{map[string]string{"name": host}}}}
-			decision := struct{ Outcome, Reason string }{Outcome: "ACCEPTED"} // JSON omits the default.
-			master := rest.Client{HTTP: http.DefaultClient, URL: "http://" + versions.Servers[0].Address}
-			if _, err := master.Call(t.Context(), http.MethodPost, local.HostMaintenancePath, request, &decision); err != nil || decision.Outcome != want.String() {
-				return fmt.Errorf("got %v, %v", decision, err)
-			}
-			return nil
-		})
-	}
-	begin(local.HostMaintenance_REMOVE, "127.0.0.1", local.HostMaintenanceDecided_OUTDATED)
 	downgraded.Close()
 	await("master at " + leader + " (not responding)")
-	begin(local.HostMaintenance_REBOOT, "127.0.0.1", local.HostMaintenanceDecided_OUTDATED)
-	begin(local.HostMaintenance_REMOVE, "127.0.0.2", local.HostMaintenanceDecided_OUTDATED)
-	begin(local.HostMaintenance_REMOVE, "127.0.0.1", local.HostMaintenanceDecided_ACCEPTED)
 }
 
 // A request with the current digest waits for the next change.

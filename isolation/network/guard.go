@@ -293,7 +293,7 @@ func (g *Guard) report(ctx context.Context) (differs bool, err error) {
 func (g *Guard) newReport() routing.PortReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	report := routing.PortReport{AgentID: g.options.AgentID(), Addresses: g.host.outer, HasFirewall: g.host.hasFirewall, ClosesPrivatePorts: g.options.ClosePrivate}
+	report := routing.PortReport{Addresses: g.host.outer, HasFirewall: g.host.hasFirewall, ClosesPrivatePorts: g.options.ClosePrivate}
 	if len(g.host.closedWebPorts) == 0 || time.Since(g.host.closedSince) >= reloadTime {
 		report.Machine, report.ClosedWebPorts = g.host.machine, g.host.closedWebPorts
 	}

@@ -180,7 +180,7 @@ const (
 const MaxBody = 32 << 20
 
 // DigestHeader in a response to ListVersions identifies the versions and the framework's named volumes. If a request has
-// the current digest, the master responds after the next change, or after DigestWait. Earlier masters ignore the header.
+// the current digest, the master responds after the next change, or after DigestWait.
 const (
 	DigestHeader = "Troupe-Digest"
 	DigestWait   = 14 * time.Second

@@ -2,11 +2,7 @@ package exposure
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
-	"slices"
 
-	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/marathon"
@@ -152,14 +148,4 @@ func ReferencesOfJob(job *chronos.Job) *references.Definition {
 		found.CachedImages = []string{d.image}
 	}
 	return found
-}
-
-// OfBatchJob describes a batch job. One with an image never uses the network of its host.
-func OfBatchJob(status *batch.Status) Workload {
-	job := status.GetJob()
-	d := &draft{kind: images.Job, id: fmt.Sprint("batch-", status.GetId()), image: job.GetImage(), confined: status.GetConfined()}
-	d.secrets = slices.Sorted(maps.Values(job.GetSecretEnv()))
-	found := d.references()
-	found.Name = fmt.Sprint("batch job ", status.GetId())
-	return OfDefinition(job.GetGroup(), found)
 }

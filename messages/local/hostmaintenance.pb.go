@@ -192,7 +192,7 @@ const (
 	// Another maintenance is in progress, or this one has ended.
 	HostMaintenanceDecided_CONFLICT HostMaintenanceDecided_Outcome = 2
 	HostMaintenanceDecided_INVALID  HostMaintenanceDecided_Outcome = 3
-	// The masters can't store a maintenance until they are upgraded.
+	// Only masters of version 0.4.0 send it, while they don't know that all servers have that version.
 	HostMaintenanceDecided_OUTDATED HostMaintenanceDecided_Outcome = 4
 )
 
@@ -546,11 +546,9 @@ func (*ChangeHostMaintenance_Cancel) isChangeHostMaintenance_Change() {}
 
 // gateway to master. Response: HostMaintenanceDecided.
 type HandleHostMaintenance struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Request   *ChangeHostMaintenance `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
-	Principal string                 `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
-	// If not empty, a maintenance can't begin because of these servers of earlier versions.
-	Outdated      string `protobuf:"bytes,3,opt,name=outdated" json:"outdated,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Request       *ChangeHostMaintenance `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
+	Principal     string                 `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -595,13 +593,6 @@ func (x *HandleHostMaintenance) GetRequest() *ChangeHostMaintenance {
 func (x *HandleHostMaintenance) GetPrincipal() string {
 	if x != nil {
 		return x.Principal
-	}
-	return ""
-}
-
-func (x *HandleHostMaintenance) GetOutdated() string {
-	if x != nil {
-		return x.Outdated
 	}
 	return ""
 }
@@ -769,11 +760,10 @@ const file_local_hostmaintenance_proto_rawDesc = "" +
 	"\aadvance\x18\x03 \x01(\v2\x1c.troupe.local.MaintainedHostH\x00R\aadvance\x12\x18\n" +
 	"\x06cancel\x18\x04 \x01(\bH\x00R\x06cancel\x126\n" +
 	"\x17ignore_disruption_limit\x18\x05 \x01(\bR\x15ignoreDisruptionLimitB\b\n" +
-	"\x06change\"\x90\x01\n" +
+	"\x06change\"z\n" +
 	"\x15HandleHostMaintenance\x12=\n" +
 	"\arequest\x18\x01 \x01(\v2#.troupe.local.ChangeHostMaintenanceR\arequest\x12\x1c\n" +
-	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1a\n" +
-	"\boutdated\x18\x03 \x01(\tR\boutdated\"\xbb\x02\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipalJ\x04\b\x03\x10\x04\"\xbb\x02\n" +
 	"\x16HostMaintenanceDecided\x12?\n" +
 	"\vmaintenance\x18\x01 \x01(\v2\x1d.troupe.local.HostMaintenanceR\vmaintenance\x12F\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2,.troupe.local.HostMaintenanceDecided.OutcomeR\aoutcome\x12\x16\n" +

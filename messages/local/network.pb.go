@@ -191,10 +191,8 @@ type HandleJoinNetwork struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Request *wire.JoinNetwork      `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
 	// As in HandleSchedulerCall.
-	Principal string `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
-	StreamId  string `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
-	// Why the upgrade gate refuses the first use of the network; empty if it doesn't.
-	Outdated      string `protobuf:"bytes,4,opt,name=outdated" json:"outdated,omitempty"`
+	Principal     string `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
+	StreamId      string `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,13 +244,6 @@ func (x *HandleJoinNetwork) GetPrincipal() string {
 func (x *HandleJoinNetwork) GetStreamId() string {
 	if x != nil {
 		return x.StreamId
-	}
-	return ""
-}
-
-func (x *HandleJoinNetwork) GetOutdated() string {
-	if x != nil {
-		return x.Outdated
 	}
 	return ""
 }
@@ -509,12 +500,11 @@ const file_local_network_proto_rawDesc = "" +
 	"\x06change\x18\x02 \x01(\v2\x16.troupe.routing.ChangeR\x06change\x12 \n" +
 	"\vcorrelation\x18\x03 \x01(\x04R\vcorrelation\"0\n" +
 	"\fTableApplied\x12 \n" +
-	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\"\x9e\x01\n" +
+	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\"\x88\x01\n" +
 	"\x11HandleJoinNetwork\x122\n" +
 	"\arequest\x18\x01 \x01(\v2\x18.troupe.wire.JoinNetworkR\arequest\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
-	"\tstream_id\x18\x03 \x01(\tR\bstreamId\x12\x1a\n" +
-	"\boutdated\x18\x04 \x01(\tR\boutdated\",\n" +
+	"\tstream_id\x18\x03 \x01(\tR\bstreamIdJ\x04\b\x04\x10\x05\",\n" +
 	"\vShowNetwork\x12\x1d\n" +
 	"\n" +
 	"with_table\x18\x01 \x01(\bR\twithTable\"x\n" +

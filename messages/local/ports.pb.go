@@ -28,7 +28,7 @@ const (
 	// The agent is not registered.
 	PortSourceChanged_NONE     PortSourceChanged_Source = 0
 	PortSourceChanged_MESSAGES PortSourceChanged_Source = 1
-	// The master has version 0.2.0 or earlier, or is one of Mesos.
+	// The master is one of Apache Mesos, which has no table.
 	PortSourceChanged_HTTP PortSourceChanged_Source = 2
 )
 
@@ -216,7 +216,7 @@ func (x *ServersResolved) GetServers() *routing.Servers {
 	return nil
 }
 
-// gateway to master: an authenticated agent of version 0.2.0 polls the table. Response: PortTablePolled.
+// This message and its response, PortTablePolled, occur only in the recordings of masters up to version 0.4.0.
 type PollPortTable struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	AgentId string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`

@@ -1231,7 +1231,6 @@ type InstanceCall struct {
 	//	*InstanceCall_Read
 	//	*InstanceCall_Change
 	//	*InstanceCall_Versions
-	//	*InstanceCall_Volumes
 	//	*InstanceCall_SyncVolumes
 	//	*InstanceCall_PublishReferences
 	//	*InstanceCall_StopMembers
@@ -1314,15 +1313,6 @@ func (x *InstanceCall) GetVersions() *ListVersions {
 	return nil
 }
 
-func (x *InstanceCall) GetVolumes() *ListVolumes {
-	if x != nil {
-		if x, ok := x.Call.(*InstanceCall_Volumes); ok {
-			return x.Volumes
-		}
-	}
-	return nil
-}
-
 func (x *InstanceCall) GetSyncVolumes() *wire.SyncVolumes {
 	if x != nil {
 		if x, ok := x.Call.(*InstanceCall_SyncVolumes); ok {
@@ -1379,10 +1369,6 @@ type InstanceCall_Versions struct {
 	Versions *ListVersions `protobuf:"bytes,4,opt,name=versions,oneof"`
 }
 
-type InstanceCall_Volumes struct {
-	Volumes *ListVolumes `protobuf:"bytes,70,opt,name=volumes,oneof"`
-}
-
 type InstanceCall_SyncVolumes struct {
 	SyncVolumes *wire.SyncVolumes `protobuf:"bytes,71,opt,name=sync_volumes,json=syncVolumes,oneof"`
 }
@@ -1407,8 +1393,6 @@ func (*InstanceCall_Change) isInstanceCall_Call() {}
 
 func (*InstanceCall_Versions) isInstanceCall_Call() {}
 
-func (*InstanceCall_Volumes) isInstanceCall_Call() {}
-
 func (*InstanceCall_SyncVolumes) isInstanceCall_Call() {}
 
 func (*InstanceCall_PublishReferences) isInstanceCall_Call() {}
@@ -1425,7 +1409,6 @@ type InstanceResponse struct {
 	//	*InstanceResponse_Fetched
 	//	*InstanceResponse_Stored
 	//	*InstanceResponse_Versions
-	//	*InstanceResponse_Volumes
 	//	*InstanceResponse_VolumesSynced
 	//	*InstanceResponse_ReferencesPublished
 	//	*InstanceResponse_StopsDecided
@@ -1508,15 +1491,6 @@ func (x *InstanceResponse) GetVersions() *ClusterVersions {
 	return nil
 }
 
-func (x *InstanceResponse) GetVolumes() *ClusterVolumes {
-	if x != nil {
-		if x, ok := x.Answer.(*InstanceResponse_Volumes); ok {
-			return x.Volumes
-		}
-	}
-	return nil
-}
-
 func (x *InstanceResponse) GetVolumesSynced() *wire.VolumesSynced {
 	if x != nil {
 		if x, ok := x.Answer.(*InstanceResponse_VolumesSynced); ok {
@@ -1573,10 +1547,6 @@ type InstanceResponse_Versions struct {
 	Versions *ClusterVersions `protobuf:"bytes,4,opt,name=versions,oneof"`
 }
 
-type InstanceResponse_Volumes struct {
-	Volumes *ClusterVolumes `protobuf:"bytes,70,opt,name=volumes,oneof"`
-}
-
 type InstanceResponse_VolumesSynced struct {
 	VolumesSynced *wire.VolumesSynced `protobuf:"bytes,71,opt,name=volumes_synced,json=volumesSynced,oneof"`
 }
@@ -1600,8 +1570,6 @@ func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
 func (*InstanceResponse_Stored) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Versions) isInstanceResponse_Answer() {}
-
-func (*InstanceResponse_Volumes) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_VolumesSynced) isInstanceResponse_Answer() {}
 
@@ -3249,7 +3217,7 @@ var File_local_quorum_proto protoreflect.FileDescriptor
 
 const file_local_quorum_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/quorum.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
+	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/quorum.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
 	"\fQuorumConfig\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x17\n" +
@@ -3337,29 +3305,27 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xbe\x04\n" +
+	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\x8d\x04\n" +
 	"\fInstanceCall\x126\n" +
 	"\x05stand\x18\x01 \x01(\v2\x1e.troupe.local.RegisterInstanceH\x00R\x05stand\x12/\n" +
 	"\x04read\x18\x02 \x01(\v2\x19.troupe.local.ReadEntriesH\x00R\x04read\x125\n" +
 	"\x06change\x18\x03 \x01(\v2\x1b.troupe.local.ChangeEntriesH\x00R\x06change\x128\n" +
-	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversions\x125\n" +
-	"\avolumes\x18F \x01(\v2\x19.troupe.local.ListVolumesH\x00R\avolumes\x12=\n" +
+	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversions\x12=\n" +
 	"\fsync_volumes\x18G \x01(\v2\x18.troupe.wire.SyncVolumesH\x00R\vsyncVolumes\x12O\n" +
 	"\x12publish_references\x18H \x01(\v2\x1e.troupe.wire.PublishReferencesH\x00R\x11publishReferences\x12=\n" +
 	"\fstop_members\x18I \x01(\v2\x18.troupe.wire.StopMembersH\x00R\vstopMembers\x12F\n" +
 	"\x0fwatch_revisions\x18P \x01(\v2\x1b.troupe.wire.WatchRevisionsH\x00R\x0ewatchRevisionsB\x06\n" +
-	"\x04call\"\xf0\x04\n" +
+	"\x04callJ\x04\bF\x10G\"\xbc\x04\n" +
 	"\x10InstanceResponse\x12>\n" +
 	"\bstanding\x18\x01 \x01(\v2 .troupe.local.InstanceRegisteredH\x00R\bstanding\x128\n" +
 	"\afetched\x18\x02 \x01(\v2\x1c.troupe.local.EntriesFetchedH\x00R\afetched\x125\n" +
 	"\x06stored\x18\x03 \x01(\v2\x1b.troupe.local.EntriesStoredH\x00R\x06stored\x12;\n" +
-	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversions\x128\n" +
-	"\avolumes\x18F \x01(\v2\x1c.troupe.local.ClusterVolumesH\x00R\avolumes\x12C\n" +
+	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversions\x12C\n" +
 	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSynced\x12U\n" +
 	"\x14references_published\x18H \x01(\v2 .troupe.wire.ReferencesPublishedH\x00R\x13referencesPublished\x12@\n" +
 	"\rstops_decided\x18I \x01(\v2\x19.troupe.wire.StopsDecidedH\x00R\fstopsDecided\x12L\n" +
 	"\x11revisions_changed\x18P \x01(\v2\x1d.troupe.wire.RevisionsChangedH\x00R\x10revisionsChangedB\b\n" +
-	"\x06answer\",\n" +
+	"\x06answerJ\x04\bF\x10G\",\n" +
 	"\fListVersions\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\"\xbd\x03\n" +
 	"\x0fClusterVersions\x125\n" +
@@ -3553,19 +3519,17 @@ var file_local_quorum_proto_goTypes = []any{
 	(*v1.MasterInfo)(nil),            // 48: mesos.v1.MasterInfo
 	(*trouble.Trouble)(nil),          // 49: troupe.trouble.Trouble
 	(*Entry)(nil),                    // 50: troupe.local.Entry
-	(*ListVolumes)(nil),              // 51: troupe.local.ListVolumes
-	(*wire.SyncVolumes)(nil),         // 52: troupe.wire.SyncVolumes
-	(*wire.PublishReferences)(nil),   // 53: troupe.wire.PublishReferences
-	(*wire.StopMembers)(nil),         // 54: troupe.wire.StopMembers
-	(*wire.WatchRevisions)(nil),      // 55: troupe.wire.WatchRevisions
-	(*EntriesFetched)(nil),           // 56: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),            // 57: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),           // 58: troupe.local.ClusterVolumes
-	(*wire.VolumesSynced)(nil),       // 59: troupe.wire.VolumesSynced
-	(*wire.ReferencesPublished)(nil), // 60: troupe.wire.ReferencesPublished
-	(*wire.StopsDecided)(nil),        // 61: troupe.wire.StopsDecided
-	(*wire.RevisionsChanged)(nil),    // 62: troupe.wire.RevisionsChanged
-	(*v1.Value_Scalar)(nil),          // 63: mesos.v1.Value.Scalar
+	(*wire.SyncVolumes)(nil),         // 51: troupe.wire.SyncVolumes
+	(*wire.PublishReferences)(nil),   // 52: troupe.wire.PublishReferences
+	(*wire.StopMembers)(nil),         // 53: troupe.wire.StopMembers
+	(*wire.WatchRevisions)(nil),      // 54: troupe.wire.WatchRevisions
+	(*EntriesFetched)(nil),           // 55: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),            // 56: troupe.local.EntriesStored
+	(*wire.VolumesSynced)(nil),       // 57: troupe.wire.VolumesSynced
+	(*wire.ReferencesPublished)(nil), // 58: troupe.wire.ReferencesPublished
+	(*wire.StopsDecided)(nil),        // 59: troupe.wire.StopsDecided
+	(*wire.RevisionsChanged)(nil),    // 60: troupe.wire.RevisionsChanged
+	(*v1.Value_Scalar)(nil),          // 61: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	45, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3585,47 +3549,45 @@ var file_local_quorum_proto_depIdxs = []int32{
 	11, // 14: troupe.local.InstanceCall.read:type_name -> troupe.local.ReadEntries
 	12, // 15: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
 	18, // 16: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
-	51, // 17: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
-	52, // 18: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
-	53, // 19: troupe.local.InstanceCall.publish_references:type_name -> troupe.wire.PublishReferences
-	54, // 20: troupe.local.InstanceCall.stop_members:type_name -> troupe.wire.StopMembers
-	55, // 21: troupe.local.InstanceCall.watch_revisions:type_name -> troupe.wire.WatchRevisions
-	15, // 22: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	56, // 23: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	57, // 24: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	19, // 25: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	58, // 26: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	59, // 27: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
-	60, // 28: troupe.local.InstanceResponse.references_published:type_name -> troupe.wire.ReferencesPublished
-	61, // 29: troupe.local.InstanceResponse.stops_decided:type_name -> troupe.wire.StopsDecided
-	62, // 30: troupe.local.InstanceResponse.revisions_changed:type_name -> troupe.wire.RevisionsChanged
-	22, // 31: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	43, // 32: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	21, // 33: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
-	20, // 34: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
-	44, // 35: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	29, // 36: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 37: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	26, // 38: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	24, // 39: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	25, // 40: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 41: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	48, // 42: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	32, // 43: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	48, // 44: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	50, // 45: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	48, // 46: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	50, // 47: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	32, // 48: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	25, // 49: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	37, // 50: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	33, // 51: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	63, // 52: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	51, // 17: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
+	52, // 18: troupe.local.InstanceCall.publish_references:type_name -> troupe.wire.PublishReferences
+	53, // 19: troupe.local.InstanceCall.stop_members:type_name -> troupe.wire.StopMembers
+	54, // 20: troupe.local.InstanceCall.watch_revisions:type_name -> troupe.wire.WatchRevisions
+	15, // 21: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	55, // 22: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	56, // 23: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 24: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	57, // 25: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	58, // 26: troupe.local.InstanceResponse.references_published:type_name -> troupe.wire.ReferencesPublished
+	59, // 27: troupe.local.InstanceResponse.stops_decided:type_name -> troupe.wire.StopsDecided
+	60, // 28: troupe.local.InstanceResponse.revisions_changed:type_name -> troupe.wire.RevisionsChanged
+	22, // 29: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	43, // 30: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	21, // 31: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
+	20, // 32: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
+	44, // 33: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	29, // 34: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 35: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	26, // 36: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	24, // 37: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	25, // 38: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 39: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	48, // 40: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	32, // 41: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	48, // 42: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	50, // 43: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	48, // 44: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	50, // 45: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	32, // 46: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	25, // 47: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	37, // 48: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	33, // 49: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	61, // 50: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3634,13 +3596,11 @@ func file_local_quorum_proto_init() {
 		return
 	}
 	file_local_registrar_proto_init()
-	file_local_volumes_proto_init()
 	file_local_quorum_proto_msgTypes[15].OneofWrappers = []any{
 		(*InstanceCall_Stand)(nil),
 		(*InstanceCall_Read)(nil),
 		(*InstanceCall_Change)(nil),
 		(*InstanceCall_Versions)(nil),
-		(*InstanceCall_Volumes)(nil),
 		(*InstanceCall_SyncVolumes)(nil),
 		(*InstanceCall_PublishReferences)(nil),
 		(*InstanceCall_StopMembers)(nil),
@@ -3651,7 +3611,6 @@ func file_local_quorum_proto_init() {
 		(*InstanceResponse_Fetched)(nil),
 		(*InstanceResponse_Stored)(nil),
 		(*InstanceResponse_Versions)(nil),
-		(*InstanceResponse_Volumes)(nil),
 		(*InstanceResponse_VolumesSynced)(nil),
 		(*InstanceResponse_ReferencesPublished)(nil),
 		(*InstanceResponse_StopsDecided)(nil),

@@ -23,52 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Asks the leading master for ClusterVolumes. It precedes wire.SyncVolumes, and is used when either side has version 0.1.0.
-type ListVolumes struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the framework that created them.
-	Framework     string `protobuf:"bytes,1,opt,name=framework" json:"framework,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListVolumes) Reset() {
-	*x = ListVolumes{}
-	mi := &file_local_volumes_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListVolumes) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListVolumes) ProtoMessage() {}
-
-func (x *ListVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListVolumes.ProtoReflect.Descriptor instead.
-func (*ListVolumes) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *ListVolumes) GetFramework() string {
-	if x != nil {
-		return x.Framework
-	}
-	return ""
-}
-
+// It occurs only in the recordings of Marathon 0.1.0.
 type ClusterVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Connected agents with such volumes.
@@ -81,7 +36,7 @@ type ClusterVolumes struct {
 
 func (x *ClusterVolumes) Reset() {
 	*x = ClusterVolumes{}
-	mi := &file_local_volumes_proto_msgTypes[1]
+	mi := &file_local_volumes_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -93,7 +48,7 @@ func (x *ClusterVolumes) String() string {
 func (*ClusterVolumes) ProtoMessage() {}
 
 func (x *ClusterVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[1]
+	mi := &file_local_volumes_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -106,7 +61,7 @@ func (x *ClusterVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterVolumes.ProtoReflect.Descriptor instead.
 func (*ClusterVolumes) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{1}
+	return file_local_volumes_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *ClusterVolumes) GetAgents() []*AgentVolumes {
@@ -134,7 +89,7 @@ type AgentVolumes struct {
 
 func (x *AgentVolumes) Reset() {
 	*x = AgentVolumes{}
-	mi := &file_local_volumes_proto_msgTypes[2]
+	mi := &file_local_volumes_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -146,7 +101,7 @@ func (x *AgentVolumes) String() string {
 func (*AgentVolumes) ProtoMessage() {}
 
 func (x *AgentVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[2]
+	mi := &file_local_volumes_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -159,7 +114,7 @@ func (x *AgentVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentVolumes.ProtoReflect.Descriptor instead.
 func (*AgentVolumes) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{2}
+	return file_local_volumes_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *AgentVolumes) GetAgentId() string {
@@ -195,7 +150,7 @@ type HandleSyncVolumes struct {
 
 func (x *HandleSyncVolumes) Reset() {
 	*x = HandleSyncVolumes{}
-	mi := &file_local_volumes_proto_msgTypes[3]
+	mi := &file_local_volumes_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -207,7 +162,7 @@ func (x *HandleSyncVolumes) String() string {
 func (*HandleSyncVolumes) ProtoMessage() {}
 
 func (x *HandleSyncVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[3]
+	mi := &file_local_volumes_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -220,7 +175,7 @@ func (x *HandleSyncVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandleSyncVolumes.ProtoReflect.Descriptor instead.
 func (*HandleSyncVolumes) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{3}
+	return file_local_volumes_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *HandleSyncVolumes) GetRequest() *wire.SyncVolumes {
@@ -253,7 +208,7 @@ type SyncVolumesDue struct {
 
 func (x *SyncVolumesDue) Reset() {
 	*x = SyncVolumesDue{}
-	mi := &file_local_volumes_proto_msgTypes[4]
+	mi := &file_local_volumes_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -265,7 +220,7 @@ func (x *SyncVolumesDue) String() string {
 func (*SyncVolumesDue) ProtoMessage() {}
 
 func (x *SyncVolumesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[4]
+	mi := &file_local_volumes_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -278,7 +233,7 @@ func (x *SyncVolumesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncVolumesDue.ProtoReflect.Descriptor instead.
 func (*SyncVolumesDue) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{4}
+	return file_local_volumes_proto_rawDescGZIP(), []int{3}
 }
 
 // agent to checkpoint: write these records, and read all. Response: DiskRecordsSynced, after the records are on disk.
@@ -291,7 +246,7 @@ type SyncDiskRecords struct {
 
 func (x *SyncDiskRecords) Reset() {
 	*x = SyncDiskRecords{}
-	mi := &file_local_volumes_proto_msgTypes[5]
+	mi := &file_local_volumes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +258,7 @@ func (x *SyncDiskRecords) String() string {
 func (*SyncDiskRecords) ProtoMessage() {}
 
 func (x *SyncDiskRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[5]
+	mi := &file_local_volumes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +271,7 @@ func (x *SyncDiskRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncDiskRecords.ProtoReflect.Descriptor instead.
 func (*SyncDiskRecords) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{5}
+	return file_local_volumes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SyncDiskRecords) GetChanges() []*wire.RecordChange {
@@ -338,7 +293,7 @@ type DiskRecordsSynced struct {
 
 func (x *DiskRecordsSynced) Reset() {
 	*x = DiskRecordsSynced{}
-	mi := &file_local_volumes_proto_msgTypes[6]
+	mi := &file_local_volumes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -350,7 +305,7 @@ func (x *DiskRecordsSynced) String() string {
 func (*DiskRecordsSynced) ProtoMessage() {}
 
 func (x *DiskRecordsSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[6]
+	mi := &file_local_volumes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -363,7 +318,7 @@ func (x *DiskRecordsSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskRecordsSynced.ProtoReflect.Descriptor instead.
 func (*DiskRecordsSynced) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{6}
+	return file_local_volumes_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DiskRecordsSynced) GetVolumes() []*wire.FoundVolume {
@@ -391,7 +346,7 @@ type FindLastWrite struct {
 
 func (x *FindLastWrite) Reset() {
 	*x = FindLastWrite{}
-	mi := &file_local_volumes_proto_msgTypes[7]
+	mi := &file_local_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -403,7 +358,7 @@ func (x *FindLastWrite) String() string {
 func (*FindLastWrite) ProtoMessage() {}
 
 func (x *FindLastWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[7]
+	mi := &file_local_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -416,7 +371,7 @@ func (x *FindLastWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindLastWrite.ProtoReflect.Descriptor instead.
 func (*FindLastWrite) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{7}
+	return file_local_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FindLastWrite) GetId() string {
@@ -439,7 +394,7 @@ type LastWriteFound struct {
 
 func (x *LastWriteFound) Reset() {
 	*x = LastWriteFound{}
-	mi := &file_local_volumes_proto_msgTypes[8]
+	mi := &file_local_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -451,7 +406,7 @@ func (x *LastWriteFound) String() string {
 func (*LastWriteFound) ProtoMessage() {}
 
 func (x *LastWriteFound) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[8]
+	mi := &file_local_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -464,7 +419,7 @@ func (x *LastWriteFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastWriteFound.ProtoReflect.Descriptor instead.
 func (*LastWriteFound) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{8}
+	return file_local_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LastWriteFound) GetId() string {
@@ -501,7 +456,7 @@ type KeptHostname struct {
 
 func (x *KeptHostname) Reset() {
 	*x = KeptHostname{}
-	mi := &file_local_volumes_proto_msgTypes[9]
+	mi := &file_local_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +468,7 @@ func (x *KeptHostname) String() string {
 func (*KeptHostname) ProtoMessage() {}
 
 func (x *KeptHostname) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[9]
+	mi := &file_local_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +481,7 @@ func (x *KeptHostname) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptHostname.ProtoReflect.Descriptor instead.
 func (*KeptHostname) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{9}
+	return file_local_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KeptHostname) GetVolume() string {
@@ -554,9 +509,7 @@ var File_local_volumes_proto protoreflect.FileDescriptor
 
 const file_local_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x13local/volumes.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x12wire/volumes.proto\"+\n" +
-	"\vListVolumes\x12\x1c\n" +
-	"\tframework\x18\x01 \x01(\tR\tframework\"d\n" +
+	"\x13local/volumes.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x12wire/volumes.proto\"d\n" +
 	"\x0eClusterVolumes\x122\n" +
 	"\x06agents\x18\x01 \x03(\v2\x1a.troupe.local.AgentVolumesR\x06agents\x12\x1e\n" +
 	"\n" +
@@ -600,30 +553,29 @@ func file_local_volumes_proto_rawDescGZIP() []byte {
 	return file_local_volumes_proto_rawDescData
 }
 
-var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_local_volumes_proto_goTypes = []any{
-	(*ListVolumes)(nil),       // 0: troupe.local.ListVolumes
-	(*ClusterVolumes)(nil),    // 1: troupe.local.ClusterVolumes
-	(*AgentVolumes)(nil),      // 2: troupe.local.AgentVolumes
-	(*HandleSyncVolumes)(nil), // 3: troupe.local.HandleSyncVolumes
-	(*SyncVolumesDue)(nil),    // 4: troupe.local.SyncVolumesDue
-	(*SyncDiskRecords)(nil),   // 5: troupe.local.SyncDiskRecords
-	(*DiskRecordsSynced)(nil), // 6: troupe.local.DiskRecordsSynced
-	(*FindLastWrite)(nil),     // 7: troupe.local.FindLastWrite
-	(*LastWriteFound)(nil),    // 8: troupe.local.LastWriteFound
-	(*KeptHostname)(nil),      // 9: troupe.local.KeptHostname
-	(*v1.Resource)(nil),       // 10: mesos.v1.Resource
-	(*wire.SyncVolumes)(nil),  // 11: troupe.wire.SyncVolumes
-	(*wire.RecordChange)(nil), // 12: troupe.wire.RecordChange
-	(*wire.FoundVolume)(nil),  // 13: troupe.wire.FoundVolume
+	(*ClusterVolumes)(nil),    // 0: troupe.local.ClusterVolumes
+	(*AgentVolumes)(nil),      // 1: troupe.local.AgentVolumes
+	(*HandleSyncVolumes)(nil), // 2: troupe.local.HandleSyncVolumes
+	(*SyncVolumesDue)(nil),    // 3: troupe.local.SyncVolumesDue
+	(*SyncDiskRecords)(nil),   // 4: troupe.local.SyncDiskRecords
+	(*DiskRecordsSynced)(nil), // 5: troupe.local.DiskRecordsSynced
+	(*FindLastWrite)(nil),     // 6: troupe.local.FindLastWrite
+	(*LastWriteFound)(nil),    // 7: troupe.local.LastWriteFound
+	(*KeptHostname)(nil),      // 8: troupe.local.KeptHostname
+	(*v1.Resource)(nil),       // 9: mesos.v1.Resource
+	(*wire.SyncVolumes)(nil),  // 10: troupe.wire.SyncVolumes
+	(*wire.RecordChange)(nil), // 11: troupe.wire.RecordChange
+	(*wire.FoundVolume)(nil),  // 12: troupe.wire.FoundVolume
 }
 var file_local_volumes_proto_depIdxs = []int32{
-	2,  // 0: troupe.local.ClusterVolumes.agents:type_name -> troupe.local.AgentVolumes
-	10, // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
-	11, // 2: troupe.local.HandleSyncVolumes.request:type_name -> troupe.wire.SyncVolumes
-	12, // 3: troupe.local.SyncDiskRecords.changes:type_name -> troupe.wire.RecordChange
-	13, // 4: troupe.local.DiskRecordsSynced.volumes:type_name -> troupe.wire.FoundVolume
-	9,  // 5: troupe.local.DiskRecordsSynced.hostnames:type_name -> troupe.local.KeptHostname
+	1,  // 0: troupe.local.ClusterVolumes.agents:type_name -> troupe.local.AgentVolumes
+	9,  // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
+	10, // 2: troupe.local.HandleSyncVolumes.request:type_name -> troupe.wire.SyncVolumes
+	11, // 3: troupe.local.SyncDiskRecords.changes:type_name -> troupe.wire.RecordChange
+	12, // 4: troupe.local.DiskRecordsSynced.volumes:type_name -> troupe.wire.FoundVolume
+	8,  // 5: troupe.local.DiskRecordsSynced.hostnames:type_name -> troupe.local.KeptHostname
 	6,  // [6:6] is the sub-list for method output_type
 	6,  // [6:6] is the sub-list for method input_type
 	6,  // [6:6] is the sub-list for extension type_name
@@ -642,7 +594,7 @@ func file_local_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_volumes_proto_rawDesc), len(file_local_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// This file converts between the messages and the types of an agent's guard, which version 0.2.0 also sends over HTTP.
+// This file converts between the messages and the types of an agent's guard.
 
 // ReportOf returns the messages for the report of a guard. The subscription is nil if the guard needs no table.
 func ReportOf(report routing.PortReport) (*routing.HostReport, *routing.PortSubscription) {

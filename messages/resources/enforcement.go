@@ -2,7 +2,7 @@ package resources
 
 import mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 
-// RulesLabel is the label of a command task that selects how its agent enforces its limits. Agents up to 0.3.0 ignore it.
+// RulesLabel is the label of a command task that selects how its agent enforces its limits.
 const RulesLabel = "TROUPE_RESOURCES"
 
 // The values of RulesLabel.

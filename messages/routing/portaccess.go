@@ -13,13 +13,8 @@ import (
 // This file describes who can reach the ports of tasks. Agents report their hosts to the leading master, which responds
 // with what their packet filters need.
 
-// Paths of the masters' endpoints.
-const (
-	// PortTablePath accepts a PortReport, and responds with a PortTable. The status is 204 if the agent needs none.
-	PortTablePath = "/port-table"
-	// AppPortsPath lists an AppPort for each port of an app.
-	AppPortsPath = "/network/ports"
-)
+// AppPortsPath is the endpoint of the masters that lists an AppPort for each port of an app.
+const AppPortsPath = "/network/ports"
 
 // Labels of tasks that list ports of the host, comma-separated.
 const (
@@ -90,24 +85,21 @@ func PortRanges(list []*mesos.Resource) (ranges [][2]uint16) {
 
 // PortReport describes the host of an agent.
 type PortReport struct {
-	AgentID string `json:"agent_id"`
-	// Token proves that the report comes from this agent, which has registered with its digest.
-	Token string `json:"token"`
 	// Addresses are the IPv4 addresses of the host, except those for loopback and containers.
-	Addresses []netip.Addr `json:"addresses"`
+	Addresses []netip.Addr
 	// HasFirewall means that the host rejects incoming connections by default.
-	HasFirewall bool `json:"has_firewall"`
+	HasFirewall bool
 	// ClosesPrivatePorts means that private ports admit only the cluster, also without a firewall.
-	ClosesPrivatePorts bool `json:"closes_private_ports,omitempty"`
+	ClosesPrivatePorts bool
 	// Machine is the name that load balancers on this host report. It is empty unless the agent has read the firewall.
-	Machine string `json:"machine,omitempty"`
+	Machine string
 	// ClosedWebPorts are those of the ports 80 and 443 that the firewall closes.
-	ClosedWebPorts []uint16 `json:"closed_web_ports,omitempty"`
+	ClosedWebPorts []uint16
 
 	// NeedsTable requests the PortTable with the ports of Groups, unless it has this Version.
-	NeedsTable bool     `json:"needs_table"`
-	Groups     []string `json:"groups"`
-	Version    uint64   `json:"version"`
+	NeedsTable bool
+	Groups     []string
+	Version    uint64
 }
 
 // AllGroups is the key in PortTable.Open for the ports in the FixedPortsLabel.

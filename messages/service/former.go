@@ -7,7 +7,8 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// Up to version 0.2.0, services declare no kind and publish no references. Only this file derives a kind from a name.
+// The original Marathon and Chronos declare no kind and publish no references. Nor do the services in backups up to version 0.2.0. Only
+// this file derives a kind from a name.
 
 // FormerKind returns the kind that is part of a framework's name; empty if there is none.
 func FormerKind(name string) string {

@@ -19,7 +19,7 @@ const (
 
 	// SecretPrefix begins the names of the secrets with a Target. No client can read or change them.
 	SecretPrefix = ".snapshots/"
-	// RegistryKey is the key of the Record. It contains the number of the format, and earlier versions reject it.
+	// RegistryKey is the key of the Record. It contains the number of the format.
 	RegistryKey = "snapshots-1/record"
 	// DrillKey is the key of an entry in the state of Marathon during a drill. Its value is the latest restored version of any app.
 	DrillKey = "marathon/drill"

@@ -300,7 +300,7 @@ type ReferencesPublished struct {
 	Error *string `protobuf:"bytes,2,opt,name=error" json:"error,omitempty"`
 	// The references are invalid for this reason. They count as missing until a valid, complete request.
 	Rejection *string `protobuf:"bytes,3,opt,name=rejection" json:"rejection,omitempty"`
-	// The leading master has an earlier version, which doesn't rely on published references.
+	// The leading master is one of Apache Mesos, which doesn't rely on published references.
 	Unsupported   *bool `protobuf:"varint,4,opt,name=unsupported" json:"unsupported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -43,7 +43,7 @@ const (
 	// Not in raftpb: introduces the sender. Masters without a leader send it to all addresses that they were started
 	// with.
 	ConsultMember_HELLO ConsultMember_Kind = 101
-	// Not of raftpb: the sender can't participate, for the reason in `problem`. Older versions refuse this kind.
+	// Not of raftpb: the sender can't participate, for the reason in `problem`.
 	ConsultMember_UNABLE ConsultMember_Kind = 102
 )
 

@@ -1168,7 +1168,7 @@ type VolumesSynced struct {
 	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence" json:"sequence,omitempty"`
 	// If set, the request has had no effect, and the other fields are empty.
 	Error string `protobuf:"bytes,2,opt,name=error" json:"error,omitempty"`
-	// Empty if the master is too old to have one.
+	// Empty for masters of Apache Mesos.
 	ClusterId string `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId" json:"cluster_id,omitempty"`
 	// The framework's named volumes and the volumes of its instances, on connected agents.
 	Copies []*VolumeCopy `protobuf:"bytes,4,rep,name=copies" json:"copies,omitempty"`
@@ -1184,7 +1184,7 @@ type VolumesSynced struct {
 	// IDs of frameworks that haven't sent their claims to this master.
 	SilentFrameworks []string          `protobuf:"bytes,10,rep,name=silent_frameworks,json=silentFrameworks" json:"silent_frameworks,omitempty"`
 	Locations        []*VolumeLocation `protobuf:"bytes,11,rep,name=locations" json:"locations,omitempty"`
-	// Grows whenever the response may change. Each master counts by itself; 0 if it is too old to hold requests.
+	// Grows whenever the response may change. Each master counts by itself; 0 for those of Apache Mesos.
 	Revision uint64 `protobuf:"varint,12,opt,name=revision" json:"revision,omitempty"`
 	// Hosts of some of the agents that were marked as unreachable. They can return at any time.
 	Unreachable []string `protobuf:"bytes,13,rep,name=unreachable" json:"unreachable,omitempty"`
@@ -1552,7 +1552,7 @@ type VolumeLocation struct {
 	Counter  uint64 `protobuf:"varint,7,opt,name=counter" json:"counter,omitempty"`
 	Period   string `protobuf:"bytes,8,opt,name=period" json:"period,omitempty"`
 	Decision uint64 `protobuf:"varint,9,opt,name=decision" json:"decision,omitempty"`
-	// Name of the agent; earlier versions don't set it.
+	// Name of the agent.
 	Host string `protobuf:"bytes,11,opt,name=host" json:"host,omitempty"`
 	// As in WantedVolume.
 	SingleWriter  bool `protobuf:"varint,12,opt,name=single_writer,json=singleWriter" json:"single_writer,omitempty"`

@@ -45,6 +45,6 @@
 //
 // Writes after the last report of a counter can't be known. A copy from those last seconds counts as the same disk.
 //
-// Outdated agents keep no records, and outdated masters don't report them. Such a copy is trusted. An upgraded agent gives
-// a record to each volume that has files. It is UNDECIDED, and allows tasks, until an upgraded Marathon sets its state.
+// Agents of Apache Mesos keep no records. Such a copy is trusted. Troupe's agent gives a record to each volume that has files and none
+// yet. It is UNDECIDED, and allows tasks, until Marathon sets its state.
 package volumes

@@ -36,7 +36,7 @@ func (k Knowledge) choose() (_ *wire.VolumeCopy, problem string) {
 	case k.Wanted.GetProblem() != "":
 		return nil, k.Wanted.Problem
 	case !k.Published:
-		return nil, fmt.Sprintf("the host of volume %s is known when Marathon of version 0.2.0 or later has connected to the leading master; start it if it is stopped", k.Name)
+		return nil, fmt.Sprintf("the host of volume %s is known when Marathon has connected to the leading master; start it if it is stopped", k.Name)
 	case k.Wanted == nil:
 		return nil, fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s --host=HOST`", k.Name)
 	}

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// Level is the level of agents that keep records; see version.Features.
-	Level = 3
 	// ReturnTimeout is how long tasks wait for agents that may have a later generation, after a start with stored state.
 	ReturnTimeout = time.Minute
 	// DefaultManager is the usual name of the framework that creates volumes.

@@ -33,7 +33,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, facts ...any) *world {
-	w := &world{t: t, view: view.NewOfMaster(), refusals: &local.RefusalsExplained{}}
+	w := &world{t: t, view: view.NewOfMaster(time.Now), refusals: &local.RefusalsExplained{}}
 	w.tell(facts...)
 	return w
 }

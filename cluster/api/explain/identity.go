@@ -29,7 +29,6 @@ func observerOf(f *view.Framework) string {
 // reportedBy returns a copy of a problem that an agent or a framework has reported, with the source at the beginning of its texts.
 func reportedBy(source string, reported *trouble.Trouble) *trouble.Trouble {
 	one := proto.CloneOf(reported)
-	kinds.UpgradeReported(one)
 	one.Observer = source
 	return withSource(source, one)
 }

@@ -33,7 +33,7 @@ func memberFact(number int, state mesos.TaskState) *local.TaskChanged {
 // troublesAfter applies facts and pauses to a master that was just elected, and knows a set of three with the members 0 and 1.
 func troublesAfter(t *testing.T, who rights.Set, steps ...any) []*trouble.Trouble {
 	now := night
-	w := &world{t: t, view: view.NewOfMasterWithClock(func() time.Time { return now })}
+	w := &world{t: t, view: view.NewOfMaster(func() time.Time { return now })}
 	w.troubles(&local.MasterChanged{Master: led.Master, Leader: led.Leader, Recovered: true, ElectedTime: inSeconds(now)})
 	w.tell(frameworkFact("F", "db"), declaration(3), agentFact("S0"), agentFact("S1"),
 		memberFact(0, mesos.TaskState_TASK_RUNNING), memberFact(1, mesos.TaskState_TASK_RUNNING))

@@ -46,7 +46,7 @@ var finders = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 }
 
 // Kinds reported by frameworks that have work but get no offers, or too small ones. For too small ones, the trouble
-// contains the lacking resource, except in older versions of Marathon.
+// contains the lacking resource.
 const (
 	kindNoOffers = "no_offers"
 	kindWaits    = "app_waits"

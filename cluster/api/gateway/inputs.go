@@ -36,23 +36,17 @@ func CheckInputs(ctx context.Context, leader rest.Client, changes []exposure.Cha
 		return nil
 	case status == http.StatusConflict:
 		return web.Refuse(http.StatusForbidden, rest.Refusal(err).Text())
-	// An earlier master refuses without CodeNotService.
-	case status == http.StatusForbidden && isBelow(ctx, leader, version.References.Level):
-		return nil
-	case (status == http.StatusBadRequest || status == http.StatusNotFound) && isBelow(ctx, leader, inputsLevel):
+	case status == http.StatusNotFound && isMesos(ctx, leader):
 		return nil
 	}
 	return web.Unavailable("the leading master must check this change: " + err.Error())
 }
 
-// inputsLevel is the level in version.Features of the first release with InputsPath.
-const inputsLevel = 4
-
-// isBelow reports whether the leading master's version is known to be below a level of version.Features.
-func isBelow(ctx context.Context, leader rest.Client, level int) bool {
+// isMesos reports whether the leading master is known to be one of Apache Mesos.
+func isMesos(ctx context.Context, leader rest.Client) bool {
 	leader.Header = http.Header{version.Header: {version.Reported()}}
 	header, err := leader.Call(ctx, http.MethodGet, "/health", nil, nil)
-	return err == nil && version.Level(header.Get(version.Header)) < level
+	return err == nil && header.Get(version.Header) == ""
 }
 
 // checkVolumes asks the master, because only it knows the users of a volume in all frameworks.

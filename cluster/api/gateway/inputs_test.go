@@ -12,9 +12,10 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// The check is skipped only for a master of an earlier version, and for a sender that isn't a service.
+// The check is skipped only for a master of Apache Mesos, and for a sender that isn't a service.
 func TestCheckInputsIsRarelySkipped(t *testing.T) {
 	const allowed, unknown = 0, http.StatusServiceUnavailable
+	const mesos = "Mesos"
 	for _, test := range []struct {
 		master string // empty: it doesn't respond to /health
 		status int
@@ -23,8 +24,7 @@ func TestCheckInputsIsRarelySkipped(t *testing.T) {
 	}{
 		{version.Reported(), 200, "", allowed}, {version.Reported(), 409, "", http.StatusForbidden}, {version.Reported(), 403, calls.CodeNotService, allowed},
 		{version.Reported(), 400, "", unknown}, {version.Reported(), 403, "", unknown}, {version.Reported(), 404, "", unknown},
-		{"0.2.0+4", 403, "", allowed}, {"0.2.0+4", 400, "", unknown}, {"0.2.0+4", 404, "", unknown}, {"0.2.0+4", 409, "", http.StatusForbidden},
-		{"0.1.0+2", 400, "", allowed}, {"0.1.0+2", 404, "", allowed}, {"0.1.0+2", 503, "", unknown},
+		{mesos, 404, "", allowed}, {mesos, 403, "", unknown}, {mesos, 503, "", unknown}, {"0.1.0+2", 404, "", unknown},
 		{"", 403, "", unknown}, {"", 404, "", unknown},
 	} {
 		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -34,7 +34,7 @@ func TestCheckInputsIsRarelySkipped(t *testing.T) {
 				w.WriteHeader(test.status)
 			case test.master == "":
 				w.WriteHeader(http.StatusBadGateway)
-			default:
+			case test.master != mesos:
 				w.Header().Set(version.Header, test.master)
 			}
 		}))

@@ -69,7 +69,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		web.Refuse(http.StatusNotImplemented, "").Send(w)
 		return
 	case schedulerv1.Call_RECONCILE_OPERATIONS:
-		// The response had a body in earlier versions. Clients that don't accept its format are still rejected.
+		// The response had a body in earlier versions of Mesos. Clients that don't accept its format are still rejected.
 		if _, refusal := web.Negotiate(r); refusal != nil {
 			refusal.Send(w)
 			return

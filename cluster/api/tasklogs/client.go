@@ -24,7 +24,7 @@ type Host struct {
 // Get requests a path of an agent. The error is ErrUnsupported if the agent doesn't know it.
 type Get func(ctx context.Context, host *Host, path string) (io.ReadCloser, error)
 
-// ErrUnsupported is the error of an agent that is too old.
+// ErrUnsupported is the error of an agent of Apache Mesos.
 var ErrUnsupported = errors.New("its agent can't search logs; upgrade it")
 
 // Failure is the reason why output of a host is missing.

@@ -349,3 +349,6 @@ func (v *OfMaster) executorRemoved(fact *local.ExecutorRemoved) {
 	}
 	v.dropFramework(framework)
 }
+
+// IsMesos reports whether the agent is one of Apache Mesos.
+func (a *Agent) IsMesos() bool { return a.Fact.GetTroupeVersion() == "" }

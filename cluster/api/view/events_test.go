@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
@@ -80,7 +81,7 @@ func (k known) hear(t *rapid.T, event *Event) {
 // removals from the history, so the subscriber may have additional objects.
 func TestEventsMatchState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		v, m := NewOfMaster(), newModel()
+		v, m := NewOfMaster(time.Now), newModel()
 		// uncovered are tasks behind which an earlier task with the same name may become visible again, because the
 		// last one was removed.
 		uncovered := map[string]bool{}
@@ -143,7 +144,7 @@ func TestEventsMatchState(t *testing.T) {
 // Every status from an agent contains the latest state, so a task may be known as failed before the status with the
 // reason arrives.
 func TestEventContainsFailureReason(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	framework := &mesos.FrameworkID{Value: new("F")}
 	tell := func(state mesos.TaskState, statuses ...*mesos.TaskStatus) {
 		changed := &local.TaskChanged{Task: &mesos.Task{
@@ -197,7 +198,7 @@ func largeTask(state mesos.TaskState) *local.MasterFact {
 func TestSlowSubscriberMemory(t *testing.T) { synctest.Test(t, slowSubscriber) }
 
 func slowSubscriber(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	slow, quick := v.Subscribe(), v.Subscribe()
 	states := []mesos.TaskState{mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING}
 	for i := range 2 * eventsLimit >> 20 {
@@ -235,7 +236,7 @@ func (e *events) bytes() int {
 // then must not be able to resume.
 func TestResumeAfterGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v := NewOfMaster()
+		v := NewOfMaster(time.Now)
 		first := v.Subscribe()
 		place := first.Position()
 		first.Close()
@@ -257,7 +258,7 @@ func TestResumeAfterGap(t *testing.T) {
 
 // Next returns when its context ends, even if there are events.
 func TestNextIsCanceledByContext(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	s := v.Subscribe()
 	defer s.Close()
 	v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{largeTask(mesos.TaskState_TASK_RUNNING)}})

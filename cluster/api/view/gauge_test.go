@@ -2,6 +2,7 @@ package view
 
 import (
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,7 +13,7 @@ import (
 
 // For a framework without PARTITION_AWARE, an unreachable task counts as lost.
 func TestLostTasksAreNotCountedAsUnreachable(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	facts := []*local.MasterFact{{Fact: &local.MasterFact_Framework{Framework: &local.FrameworkChanged{
 		Framework: &mesos.FrameworkInfo{Id: frameworkID("F"), Name: proto.String("n"), User: proto.String("u")},
 	}}}}
@@ -33,7 +34,7 @@ func TestLostTasksAreNotCountedAsUnreachable(t *testing.T) {
 
 // After a restart of its agent, a task can finish without ever having been reported as running.
 func TestEndedTasksAreNotLaunching(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Framework{Framework: &local.FrameworkChanged{
 		Framework: &mesos.FrameworkInfo{Id: frameworkID("F"), Name: proto.String("n"), User: proto.String("u")},
 	}}}}})

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
@@ -19,7 +20,7 @@ import (
 // A view applies changes in its own goroutine. A reader that is notified of a change must still see it.
 func TestReadsIncludeEarlierMessages(t *testing.T) {
 	node := live.NewNode(live.Config{Address: "127.0.0.1:0", Log: zerolog.Nop()})
-	v := view.NewOfMaster()
+	v := view.NewOfMaster(time.Now)
 	messenger, err := node.Open("view", v)
 	if err != nil {
 		t.Fatal(err)

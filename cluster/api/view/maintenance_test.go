@@ -2,6 +2,7 @@ package view
 
 import (
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -24,7 +25,7 @@ func TestMaintenanceStatusHasResponses(t *testing.T) {
 	machine := func(host, ip string) *mesos.MachineInfo {
 		return &mesos.MachineInfo{Id: &mesos.MachineID{Hostname: &host, Ip: &ip}, Mode: mesos.MachineInfo_DRAINING.Enum()}
 	}
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{
 		framework("here", false), framework("ended", true),
 		{Fact: &local.MasterFact_Agent{Agent: &local.AgentChanged{

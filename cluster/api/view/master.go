@@ -67,11 +67,8 @@ type OfMaster struct {
 	events            events
 }
 
-// NewOfMaster returns an empty view.
-func NewOfMaster() *OfMaster { return NewOfMasterWithClock(time.Now) }
-
-// NewOfMasterWithClock returns an empty view with another clock, such as that of a simulation.
-func NewOfMasterWithClock(now func() time.Time) *OfMaster {
+// NewOfMaster returns an empty view. now is time.Now, except in simulations.
+func NewOfMaster(now func() time.Time) *OfMaster {
 	v := &OfMaster{
 		Timers:      metrics.NewMasterTimers(),
 		now:         now,

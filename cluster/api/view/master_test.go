@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
@@ -227,7 +228,7 @@ func (m *model) sums(match func(agent, framework string) bool) (used, offered re
 func TestSumsMatchState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel()
-		v := NewOfMaster()
+		v := NewOfMaster(time.Now)
 		for range rapid.IntRange(1, 60).Draw(t, "facts") {
 			v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{m.draw(t)}})
 		}
@@ -267,7 +268,7 @@ func TestSumsMatchState(t *testing.T) {
 func TestRemoveEverything(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel()
-		v := NewOfMaster()
+		v := NewOfMaster(time.Now)
 		for range rapid.IntRange(1, 40).Draw(t, "facts") {
 			v.apply(m.draw(t))
 		}
@@ -283,7 +284,7 @@ func TestRemoveEverything(t *testing.T) {
 
 // If the ID of a completed task was reused on another agent, the active task counts.
 func TestAgentsOfTasks(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	add := func(name, agent string, state mesos.TaskState, shelf local.TaskChanged_Shelf) {
 		v.apply(&local.MasterFact{Fact: &local.MasterFact_Task{Task: &local.TaskChanged{Shelf: shelf, Task: &mesos.Task{
 			TaskId: &mesos.TaskID{Value: &name}, FrameworkId: frameworkID("F"), AgentId: agentID(agent), State: &state,
@@ -305,7 +306,7 @@ func TestAgentsOfTasks(t *testing.T) {
 
 // BenchmarkAgentsOfTasks measures a page of 200 tasks of a framework with 100,000.
 func BenchmarkAgentsOfTasks(b *testing.B) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	v.apply(&local.MasterFact{Fact: &local.MasterFact_Framework{Framework: &local.FrameworkChanged{Framework: &mesos.FrameworkInfo{Id: frameworkID("F")}}}})
 	var page []string
 	for n := range 100_000 {

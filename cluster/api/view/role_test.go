@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,7 +16,7 @@ import (
 // A framework that has left a role is listed there as long as it has tasks in the role. With a whitelist, exactly its
 // roles are shown, used or not.
 func TestVisibleRoles(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	tell := func(facts ...*local.MasterFact) {
 		v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: facts})
 	}

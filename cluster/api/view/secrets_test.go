@@ -2,6 +2,7 @@ package view
 
 import (
 	"testing"
+	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
@@ -11,7 +12,7 @@ import (
 
 // The agent of a revoked host is disconnected, but stays registered for some time.
 func TestOnlyConnectedAgentsGetSecrets(t *testing.T) {
-	v := NewOfMaster()
+	v := NewOfMaster(time.Now)
 	for _, connected := range []bool{true, false, true} {
 		v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Agent{Agent: &local.AgentChanged{
 			Agent: &mesos.AgentInfo{Id: agentID("S")}, Connected: connected, SecretAccess: &wire.SecretAccess{TokenDigest: []byte("digest")},

@@ -16,7 +16,7 @@ import (
 type problemLister struct{ troubles *explain.Troubles }
 
 func newProblemLister(now func() time.Time) scenarios.ProblemLister {
-	return problemLister{&explain.Troubles{Explainer: &explain.Explainer{View: view.NewOfMasterWithClock(now), Messenger: noAllocator{}}}}
+	return problemLister{&explain.Troubles{Explainer: &explain.Explainer{View: view.NewOfMaster(now), Messenger: noAllocator{}}}}
 }
 
 // Apply implements scenarios.ProblemLister.

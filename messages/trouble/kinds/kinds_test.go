@@ -73,33 +73,3 @@ func TestComplete(t *testing.T) {
 		}
 	}
 }
-
-func TestOutdatedSummaries(t *testing.T) {
-	const failing = "app /a fails repeatedly, last on h1"
-	for text, want := range map[string]string{
-		failing + ": Command exited with status 3: password\nsecret":                                      failing + ": Command exited with status 3",
-		failing + ": Command terminated with signal Segmentation fault (core dumped): password":           failing + ": Command terminated with signal Segmentation fault (core dumped)",
-		failing + ": Command terminated with signal Terminated, since its health checks failed: password": failing + ": Command terminated with signal Terminated, because its health checks failed",
-		failing + ": Task was killed since health check failed. Reason: password":                         failing + ", because its health checks failed",
-		failing + ": Failed to launch container: failed to pull image 'a': password":                      failing + ", because its image can't be pulled",
-		failing + ": Failed to launch container: password":                                                failing + ", because its container can't be started",
-		failing + ": Memory limit exceeded: Requested: 64MB":                                              failing + ", because it exceeded its memory limit",
-		"job j has failed, last on h1: password; it is now disabled":                                      "job j has failed, last on h1",
-		"app /a has 0 of 1 instances ready, because its health check fails: password":                     "app /a has 0 of 1 instances ready, because its health check fails",
-		"app /a is waiting: no agent has enough free CPUs":                                                "app /a is waiting: no agent has enough free CPUs",
-	} {
-		one := &trouble.Trouble{Text: text}
-		if UpgradeReported(one); one.Summary != want {
-			t.Errorf("got %q, want %q", one.Summary, want)
-		}
-	}
-}
-
-// The text of a current report decides nothing.
-func TestCurrentReportsAreNotParsed(t *testing.T) {
-	one := Complete([]*trouble.Trouble{{Kind: "job_waits", Text: "job j is due but waiting: volume /v is away", Next: "ssh h1 ls"}})[0]
-	before := proto.CloneOf(one)
-	if UpgradeReported(one); !proto.Equal(one, before) {
-		t.Errorf("got %v", one)
-	}
-}

@@ -467,16 +467,3 @@ func TestFirstTaskStartsNetwork(t *testing.T) {
 		}
 	}
 }
-
-func TestTaskThatMayNotStartNetwork(t *testing.T) {
-	outdated := newScene(t, 1)
-	outdated.Leader().AddKind(askerKind, actorOf(func(ctx actors.Context, _ actors.Message) {
-		ctx.Send(outdated.Leader().PID("master"), &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: "old:5050"}}})
-	}))
-	outdated.Leader().Spawn("versions", askerKind, nil)
-	const want = "upgrade master at old:5050"
-	status := outdated.runPlainScheduler()["kept"]
-	if status.GetState() != mesos.TaskState_TASK_ERROR || !strings.Contains(status.GetMessage(), want) || len(outdated.changes) > 0 {
-		t.Errorf("got %v and %d changes of the table, want %q and none", status, len(outdated.changes), want)
-	}
-}

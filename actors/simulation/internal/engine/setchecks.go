@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -163,7 +162,6 @@ type masterSetTape struct {
 	groups        map[setName][]*references.Definition
 	requester     map[actors.PID]string // the framework IDs of the senders of StopMembers
 	reactivations map[uint64]string     // agent IDs by the correlation of the registry's operation
-	knowsVersions bool
 }
 
 // Received implements actors.Tape.
@@ -181,19 +179,10 @@ func (t *masterSetTape) Received(from actors.PID, _ actors.Timer, _ time.Time, m
 			t.requester = map[actors.PID]string{}
 		}
 		t.requester[from] = msg.FrameworkId
-		t.reportVersions()
 	case *local.RegistryOperationApplied:
 		if agent, ok := t.reactivations[msg.Correlation]; ok && msg.Error == "" {
 			delete(t.checker.drains, agent)
 		}
-	}
-}
-
-// reportVersions tells the master that all servers have this build, as its node does in production. Only sets depend on it.
-func (t *masterSetTape) reportVersions() {
-	if c := t.checker.cluster; !t.knowsVersions {
-		t.knowsVersions = true
-		c.World.After(0, func() { c.World.Send(actors.PID{Name: coordination.MasterName, Address: t.self.Address}, c.versions()) })
 	}
 }
 
@@ -211,9 +200,6 @@ func (t *masterSetTape) Sent(to actors.PID, msg actors.Message) {
 		for _, fact := range msg.Facts {
 			if changed := fact.GetReferences(); changed != nil {
 				t.groups[setName{changed.FrameworkId, changed.Group.Name}] = changed.Group.Definitions
-				if slices.ContainsFunc(changed.Group.Definitions, func(d *references.Definition) bool { return d.Set != nil }) {
-					t.reportVersions()
-				}
 			} else if task := fact.GetTask().GetTask(); len(k.members) > 0 && task.GetState().IsTerminal() {
 				k.expectKill(task.FrameworkId, task.TaskId)
 			}

@@ -20,7 +20,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Paths of the endpoints.
@@ -128,7 +127,7 @@ func (s *Server) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	if err := who.Require(rights.Admin, receiver.Group); err != nil {
 		return handler.Forbid(errors.New(err.Error() + ". Your groups for --group: " + strings.Join(groups, ", ")))
 	}
-	if err := cmp.Or(s.sender.Prepare(r.Context(), receiver, request.Url), s.Versions.Require(r.Context(), version.Notifications)); err != nil {
+	if err := s.sender.Prepare(r.Context(), receiver, request.Url); err != nil {
 		return err
 	}
 	add := &alerts.AddReceiver{Receiver: receiver, Replace: request.Replace, Groups: groups}
@@ -189,9 +188,6 @@ func (s *Server) ServeSilence(w http.ResponseWriter, r *http.Request) error {
 			return handler.Forbid(err)
 		}
 		request.Groups = slices.DeleteFunc(request.Groups, func(group string) bool { return !alerts.Within(request.Target, group) })
-	}
-	if err := s.Versions.Require(r.Context(), version.Notifications); err != nil {
-		return err
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](s, request)
 	for _, name := range s.Troubles.HostNames(access.Rights(r), request.Target) {

@@ -19,7 +19,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/notify"
@@ -48,7 +47,6 @@ type Config struct {
 	Masters func(context.Context) (*local.QuorumShown, error)
 	// Egress returns the policy for URLs of limited users, given the host:port of other daemons and the ports of tasks; optional.
 	Egress    func(daemons []string, taskPorts [][2]uint16) egress.Policy
-	Versions  handler.Versions
 	Principal func(*http.Request) string
 	// Cluster and the Scheme of the web UI appear in messages.
 	Cluster, Scheme string

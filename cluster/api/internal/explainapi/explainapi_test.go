@@ -14,7 +14,7 @@ import (
 
 func emptyCluster() Server {
 	return Server{
-		Troubles: &explain.Troubles{Explainer: &explain.Explainer{View: view.NewOfMasterWithClock(time.Now)}},
+		Troubles: &explain.Troubles{Explainer: &explain.Explainer{View: view.NewOfMaster(time.Now)}},
 		Ready:    func(http.ResponseWriter, *http.Request) bool { return true },
 	}
 }

@@ -18,16 +18,14 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Server handles the requests for grants and tokens.
 type Server struct {
 	// Store is nil if this master doesn't lead.
-	Store    *access.Store
-	Access   *access.Guard
-	View     *view.OfMaster
-	Versions handler.Versions
+	Store  *access.Store
+	Access *access.Guard
+	View   *view.OfMaster
 	// Inputs handles gateway.InputsPath, which is below /access.
 	Inputs http.HandlerFunc
 	Now    func() time.Time
@@ -140,7 +138,7 @@ func describeGrant(grant access.Grant) string {
 	return text
 }
 
-// readChange decodes the body of a change, if the cluster supports it. Otherwise it responds.
+// readChange decodes the body of a change. If that fails, it responds.
 func (s *Server) readChange(w http.ResponseWriter, r *http.Request, into any) bool {
 	const largest = 1 << 20
 	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, largest))
@@ -148,13 +146,6 @@ func (s *Server) readChange(w http.ResponseWriter, r *http.Request, into any) bo
 	if err := decoder.Decode(into); err != nil {
 		web.BadRequest("Invalid request: %v", err).Send(w)
 		return false
-	}
-	// Once grants are enforced, a daemon of an earlier version must not prevent a revocation.
-	if _, enforced, _ := s.Store.List(r.Context()); !enforced {
-		if err := s.Versions.Check(r.Context(), version.Grants); err != nil {
-			web.Refuse(http.StatusConflict, err.Error()).Send(w)
-			return false
-		}
 	}
 	return true
 }

@@ -32,7 +32,8 @@ type Server struct {
 	Known *operator.Services
 	// IsRevoked reports whether a host was revoked; nil: none was.
 	IsRevoked func(hostname string) bool
-	Versions  handler.Versions
+	// Versions is api.MasterConfig.Versions.
+	Versions func(ctx context.Context, framework string) *local.ClusterVersions
 	// KindByName returns the kind of a service. Only Marathon receives the result of Firewalls with the versions.
 	KindByName func(framework string) string
 	Firewalls  func() []*local.HostFirewall
@@ -61,7 +62,7 @@ func (s *Server) ServeCall(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	onlyRecorded := call.GetStand().GetElectedElsewhere()
-	if refusal == nil && s.Quorum == nil && !onlyRecorded && call.GetVersions() == nil && call.GetVolumes() == nil {
+	if refusal == nil && s.Quorum == nil && !onlyRecorded && call.GetVersions() == nil {
 		refusal = refuseNoQuorum()
 	}
 	if refusal == nil && !access.Rights(r).MayAny(rights.RegisterFramework) {
@@ -93,10 +94,6 @@ func (s *Server) ServeCall(w http.ResponseWriter, r *http.Request) {
 	}
 	if list := call.GetVersions(); list != nil {
 		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: s.awaitVersions(w, r, list.Framework)}})
-		return
-	}
-	if list := call.GetVolumes(); list != nil {
-		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Volumes{Volumes: s.namedVolumes(access.Rights(r), list.Framework)}})
 		return
 	}
 	if onlyRecorded {
@@ -140,8 +137,6 @@ func instanceQuestion(call *local.InstanceCall, principal string) (actors.Messag
 		framework, question = call.Change.Framework, call.Change
 	case *local.InstanceCall_Versions:
 		framework, question = call.Versions.Framework, call.Versions
-	case *local.InstanceCall_Volumes:
-		framework, question = call.Volumes.Framework, call.Volumes
 	default:
 		return nil, web.BadRequest("Expecting 'stand', 'read', 'change' or 'versions'")
 	}

@@ -13,8 +13,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/namedvolume"
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/version"
@@ -34,7 +32,7 @@ func (s *Server) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 		if s.KindByName(framework) == service.Marathon {
 			versions.Firewalls = s.Firewalls()
 		}
-		digest := digestOf(versions, s.namedVolumes(access.Rights(r), framework))
+		digest := digestOf(versions)
 		if digest != r.Header.Get(calls.DigestHeader) || !sleep.UntilNext(waiting, digestInterval) {
 			w.Header().Set(calls.DigestHeader, digest)
 			return versions
@@ -54,13 +52,9 @@ func (s *Server) quotasFor(who rights.Set) (quotas []*local.RoleQuota) {
 	return quotas
 }
 
-func digestOf(messages ...proto.Message) string {
-	hash := sha256.New()
-	for _, message := range messages {
-		encoded, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(message) // The master has decoded all parts.
-		fmt.Fprintf(hash, "%d %s", len(encoded), encoded)
-	}
-	return fmt.Sprintf("%.16x", hash.Sum(nil))
+func digestOf(versions *local.ClusterVersions) string {
+	encoded, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(versions) // The master has decoded all parts.
+	return fmt.Sprintf("%.16x", sha256.Sum256(encoded))
 }
 
 func (s *Server) allVersions(ctx context.Context, framework string) *local.ClusterVersions {
@@ -71,19 +65,4 @@ func (s *Server) allVersions(ctx context.Context, framework string) *local.Clust
 	versions.UsualVersion = version.Reported()
 	versions.UsualAgents, versions.OtherAgents = s.View.AgentVersions(versions.UsualVersion)
 	return versions
-}
-
-// namedVolumes returns the named volumes of a framework on all connected agents, for Marathon of version 0.1.0.
-func (s *Server) namedVolumes(who rights.Set, framework string) *local.ClusterVolumes {
-	found := &local.ClusterVolumes{Incomplete: len(s.View.RecoveringAgents(nil)) > 0}
-	for _, agent := range s.View.Agents(nil) {
-		volumes := agent.Total.Filter(func(r *resources.Resource) bool {
-			label, ok := namedvolume.LabelOf(r)
-			return ok && label.Framework == framework && resources.PersistentVolumes(r) && who.May(rights.RegisterFramework, r.ReservationRole())
-		})
-		if agent.Fact.GetConnected() && !volumes.IsEmpty() {
-			found.Agents = append(found.Agents, &local.AgentVolumes{AgentId: agent.ID(), Host: agent.Fact.Agent.GetHostname(), Volumes: volumes.Protos()})
-		}
-	}
-	return found
 }

@@ -45,8 +45,8 @@ const agentHeader, tokenHeader = "Troupe-Agent-Id", "Troupe-Agent-Token"
 // FetchLogin returns a group's login for an image to an agent that handles the request of a deployer; nil if there is none.
 func FetchLogin(ctx context.Context, masters rest.Client, agentID, token string, caller *http.Request, image, group string) (login []byte, err error) {
 	masters.Header = http.Header{agentHeader: {agentID}, tokenHeader: {token}, "Authorization": caller.Header.Values("Authorization")}
-	header, err := masters.Call(ctx, http.MethodGet, secretstore.Path+"?"+url.Values{"login_for": {image}, "group": {group}}.Encode(), nil, &login)
-	if err != nil || header.Get("Content-Type") != "application/octet-stream" { // An earlier version lists the secrets.
+	_, err = masters.Call(ctx, http.MethodGet, secretstore.Path+"?"+url.Values{"login_for": {image}, "group": {group}}.Encode(), nil, &login)
+	if err != nil || len(login) == 0 {
 		return nil, err
 	}
 	return login, nil

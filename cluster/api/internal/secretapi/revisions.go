@@ -15,7 +15,6 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // WatchRevisions makes the store follow the revisions in the view.
@@ -65,9 +64,6 @@ func (s *Server) withheld(ctx context.Context) (found []*trouble.Trouble, err er
 
 // prepare stores a value for the revision in the parameters group and revision.
 func (s *Server) prepare(r *http.Request, name string, value []byte) (*local.SecretInfo, error) {
-	if err := s.Versions.Require(r.Context(), version.Revisions); err != nil {
-		return nil, err
-	}
 	query := web.Query(r)
 	return s.Store.Prepare(r.Context(), access.Rights(r), name, value, &local.PreparedValue{
 		Group: query.Get("group"), Key: query.Get("revision"), Author: s.Principal(r), KeepPrevious: query.Get("keep_previous") == "true",

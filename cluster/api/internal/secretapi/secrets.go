@@ -28,7 +28,6 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/snapshots"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Server handles the requests for secrets on the leading master. Its handlers return errors instead of sending them.
@@ -41,7 +40,6 @@ type Server struct {
 	Actor             actors.PID
 	Agents            *agentapi.Client
 	Inputs            Inputs
-	Versions          handler.Versions
 	Access            *access.Guard
 	Principal         func(*http.Request) string
 	ServicePrincipals []string
@@ -167,9 +165,6 @@ func (s *Server) change(r *http.Request, name string) (*local.SecretInfo, error)
 		}
 		return s.Store.Rollback(r.Context(), name, s.Principal(r))
 	}
-	if err := s.Versions.Require(r.Context(), version.StoredSecrets); err != nil {
-		return nil, err
-	}
 	value, err := io.ReadAll(io.LimitReader(r.Body, secretstore.MaxValueBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read the value: %w", err)
@@ -250,9 +245,6 @@ func (s *Server) ServeKey(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		return s.Store.ImportKey(r.Context(), key)
-	}
-	if err := s.Versions.Require(r.Context(), version.StoredSecrets); err != nil {
-		return err
 	}
 	wrapped, err := s.Store.WrappedKey(r.Context())
 	if err == nil {

@@ -91,7 +91,7 @@ func (s *Server) compareTimes(ctx context.Context, agent string, names []string)
 		Header: http.Header{tokenDigestHeader: {hex.EncodeToString(s.View.SecretToken(agent))}, "Connection": {"close"}},
 	}
 	var received map[string]int64
-	if _, err := client.Call(ctx, http.MethodGet, TimesPath, nil, &received); err != nil && rest.StatusOf(err) != http.StatusNotFound { // an earlier version
+	if _, err := client.Call(ctx, http.MethodGet, TimesPath, nil, &received); err != nil {
 		return err
 	}
 	for _, name := range names {

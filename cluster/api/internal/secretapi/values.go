@@ -20,7 +20,6 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // sendToService returns a service's own secret, or a certificate for the load balancers. With passwords_of=GROUP, it
@@ -122,9 +121,6 @@ func sendValue(w http.ResponseWriter, r *http.Request, value []byte) error {
 // provideEnvironmentKey creates the secret for the environments of package hosttask when a service first asks for it.
 func (s *Server) provideEnvironmentKey(r *http.Request) error {
 	if _, err := s.Store.Get(r.Context(), hosttask.KeySecret); !errors.Is(err, secretstore.ErrNotFound) {
-		return err
-	}
-	if err := s.Versions.Require(r.Context(), version.StoredSecrets); err != nil {
 		return err
 	}
 	return s.Store.Generate(r.Context(), hosttask.KeySecret)

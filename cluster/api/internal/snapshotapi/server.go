@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
-	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/view"
@@ -38,7 +37,6 @@ type Config struct {
 	Images *imagestore.Store
 	// CopyState returns all that the masters store.
 	CopyState func(context.Context) (registry.Backup, error)
-	Versions  handler.Versions
 	Principal func(*http.Request) string
 }
 

@@ -13,9 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/snapshots"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // checkSetup validates a request, and completes its settings.
@@ -36,23 +34,6 @@ func (s *Server) checkSetup(r *http.Request, request *snapshots.Setup) error {
 	request.Settings.Defaults, request.Settings.Repository = defaults, snapshots.Redact(request.Target.Repository)
 	if _, err := snapshots.ParseSchedule(defaults.Schedule, request.Settings.TimeZone, time.Now()); err != nil {
 		return fmt.Errorf("invalid schedule: %w", err)
-	}
-	if s.Versions != nil {
-		return checkSnapshotsGate(s.Versions(r.Context(), ""))
-	}
-	return nil
-}
-
-// checkSnapshotsGate refuses a setup that an earlier version couldn't continue. The refusal is temporary if a server has never reported
-// its version, as in the first seconds after a restore.
-func checkSnapshotsGate(versions *local.ClusterVersions) error {
-	for _, server := range versions.GetServers() {
-		if server.Missing && server.Version == "" {
-			return web.Unavailable(fmt.Sprintf("snapshots can't be set up until %s at %s has reported its version; see `troupe masters`", server.Name, server.Address))
-		}
-	}
-	if err := version.Snapshots.Check(versions); err != nil {
-		return web.Refuse(http.StatusConflict, err.Error())
 	}
 	return nil
 }

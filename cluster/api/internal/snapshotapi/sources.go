@@ -18,7 +18,6 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/snapshots"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // The master asks Marathon which volumes are current, and Marathon and Chronos for their state unless it stores that itself.
@@ -57,9 +56,8 @@ func (s *Server) volumeManagers() (names []string, haveVolumes bool) {
 
 // capableAgents returns the connected agents that can run jobs.
 func (s *Server) capableAgents() (agents []*snapshots.Agent) {
-	_, outdated := s.View.AgentVersions(version.Reported())
 	for _, a := range s.View.Agents(nil) {
-		if reported, differs := outdated[a.ID()]; a.Fact.Connected && (!differs || version.Level(reported) >= version.Snapshots.Level) {
+		if a.Fact.Connected && !a.IsMesos() {
 			agents = append(agents, &snapshots.Agent{Id: a.ID(), Host: a.Fact.Agent.GetHostname()})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,7 +30,7 @@ func TestSourcesOfMarathonWithAnotherName(t *testing.T) {
 	defer marathon.Close()
 	info := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("F")}, Name: new("apps"), User: new("root"), WebuiUrl: &marathon.URL}
 	service.Declare(info, service.Marathon)
-	cluster := view.NewOfMaster()
+	cluster := view.NewOfMaster(time.Now)
 	cluster.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{
 		{Fact: &local.MasterFact_Framework{Framework: &local.FrameworkChanged{Framework: info, Connected: true}}},
 	}})

@@ -15,45 +15,27 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/imagestore"
-	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/service"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
-// Marathon, Chronos and the batch queue of version 0.2.0 publish no references, so the master reads their definitions over HTTP.
+// The original Marathon and Chronos publish no references, so the master reads their definitions over HTTP.
 
 func isFormer(f view.Published) bool {
 	return f.Fact.References == references.State_UNPUBLISHED && service.IsFormer(f.Fact.Framework)
 }
 
-// formerImages returns the images in the definitions of a service. It fails if the framework's principal isn't that of a service,
-// because the framework may still be Marathon or Chronos and need its images.
-func (x *Index) formerImages(ctx context.Context, info *mesos.FrameworkInfo) (uses []imagestore.Use, err error) {
-	switch name := info.GetName(); service.ClaimedKind(info) {
-	case service.Marathon:
-		found := &images.DefinitionsFound{}
-		err = x.Services.Ask(ctx, name, marathonImagesPath, found)
-		for _, definition := range found.Definitions {
-			user := images.User{Kind: images.Version, ID: definition.Id, Version: definition.Version}
-			if definition.Current {
-				user = images.User{Kind: images.App, ID: definition.Id}
-			}
-			for _, image := range definition.Images {
-				uses = append(uses, imagestore.Use{User: user, Image: image, Scheduler: name})
-			}
-		}
-	case service.Chronos:
-		return x.imagesOfJobs(ctx, name)
-	case service.Batch:
-		return x.imagesOfBatchJobs(ctx, name)
+// formerImages returns the images in the jobs of Chronos. It fails if the framework's principal isn't that of a service, because the
+// framework may still need its images. It also fails for Marathon, whose earlier versions of apps aren't read.
+func (x *Index) formerImages(ctx context.Context, one view.Published) (uses []imagestore.Use, err error) {
+	scheduler := one.Fact.Framework.GetName()
+	if service.ClaimedKind(one.Fact.Framework) != service.Chronos {
+		return nil, fmt.Errorf("framework %s doesn't report the images that it needs", text.FirstLine(scheduler))
 	}
-	return uses, err
-}
-
-func (x *Index) imagesOfJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
 	body, err := x.Services.Call(ctx, scheduler, http.MethodGet, "/v1/scheduler/jobs", nil)
 	if err != nil {
 		return nil, err
@@ -71,31 +53,6 @@ func (x *Index) imagesOfJobs(ctx context.Context, scheduler string) (uses []imag
 		}
 	}
 	return uses, nil
-}
-
-// imagesOfBatchJobs returns the pushed images of the jobs that wait or run.
-func (x *Index) imagesOfBatchJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
-	jobs, err := x.activeBatchJobs(ctx, scheduler)
-	for _, status := range jobs {
-		if images.IsPushed(status.Job.GetImage()) {
-			user := images.User{Kind: images.Job, ID: fmt.Sprint("batch-", status.Id)}
-			uses = append(uses, imagestore.Use{User: user, Image: status.Job.Image, Scheduler: scheduler})
-		}
-	}
-	return uses, err
-}
-
-// activeBatchJobs returns the jobs of a batch queue that wait or run.
-func (x *Index) activeBatchJobs(ctx context.Context, scheduler string) (jobs []*batch.Status, err error) {
-	for after := uint32(0); ; after = jobs[len(jobs)-1].Id {
-		page := &batch.JobsFound{}
-		if err := x.Services.Ask(ctx, scheduler, fmt.Sprint("/v1/jobs?active=true&after=", after), page); err != nil {
-			return nil, err
-		}
-		if jobs = append(jobs, page.Jobs...); !page.More || len(page.Jobs) == 0 {
-			return jobs, nil
-		}
-	}
 }
 
 func (x *Index) formerWorkloads(ctx context.Context, info *mesos.FrameworkInfo) (all []exposure.Workload, err error) {
@@ -117,9 +74,6 @@ func (x *Index) formerWorkloads(ctx context.Context, info *mesos.FrameworkInfo) 
 		}
 	case service.Chronos:
 		err = read("/v1/scheduler/jobs", &found.Jobs)
-	case service.Batch:
-		jobs, err := x.activeBatchJobs(ctx, scheduler)
-		return web.Convert(jobs, exposure.OfBatchJob), err
 	}
 	err = cmp.Or(err, addWorkloads(&all, found.Apps, exposure.OfApp), addWorkloads(&all, found.Pods, exposure.OfPod), addWorkloads(&all, found.Jobs, exposure.OfJob))
 	return all, err
@@ -144,9 +98,9 @@ func addWorkloads[T any, M interface {
 	*T
 	proto.Message
 }](to *[]exposure.Workload, definitions []json.RawMessage, describe func(M) exposure.Workload) error {
-	for _, text := range definitions {
+	for _, encoded := range definitions {
 		var fields workloadFields
-		if err := json.Unmarshal(text, &fields); err != nil {
+		if err := json.Unmarshal(encoded, &fields); err != nil {
 			return err
 		}
 		definition := M(new(T))
@@ -167,7 +121,7 @@ type formerServices struct {
 	expiry time.Time
 }
 
-// formerJobs returns the jobs of each Chronos of version 0.2.0. If one doesn't respond, its last list is used. A list is reused long
+// formerJobs returns the jobs of each original Chronos. If one doesn't respond, its last list is used. A list is reused long
 // enough that reading takes at most one percent of the time.
 func (x *Index) formerJobs(ctx context.Context, frameworks []view.Published) (all []exposure.Workload) {
 	known := &x.former

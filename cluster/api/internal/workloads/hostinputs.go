@@ -84,8 +84,8 @@ func uncheckedInput(input exposure.Input, cause error) error {
 		"or ask an admin of / to make the change", input, cause))
 }
 
-// workloads returns the known definitions, and the active tasks with access to their hosts. unknown is the error of a service of
-// version 0.2.0 whose definitions couldn't be read.
+// workloads returns the known definitions, and the active tasks with access to their hosts. unknown is the error of an original
+// Marathon or Chronos whose definitions couldn't be read.
 func (x *Index) workloads(ctx context.Context, published []view.Published) (all []exposure.Workload, unknown error) {
 	for _, one := range published {
 		if !isFormer(one) {

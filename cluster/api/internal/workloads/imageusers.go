@@ -36,7 +36,7 @@ func (x *Index) Uses(ctx context.Context) (uses []imagestore.Use, unknown error)
 	for _, one := range published {
 		switch info := one.Fact.Framework; {
 		case isFormer(one):
-			defined, err := x.formerImages(ctx, info)
+			defined, err := x.formerImages(ctx, one)
 			uses, unknown = append(uses, defined...), cmp.Or(unknown, err)
 			continue
 		case isMissing(one) && secrets.FrameworkGroup(info) == "":

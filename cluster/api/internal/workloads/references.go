@@ -1,7 +1,7 @@
 // Package workloads finds what the tasks and the stored definitions of all frameworks use. It reports the pushed images that must
 // stay, and protects the inputs of workloads with access to their hosts.
 //
-// Frameworks publish their definitions as references. Only services of version 0.2.0 are asked for them (formerservices.go).
+// Frameworks publish their definitions as references. Only the original Marathon and Chronos are asked for them (formerservices.go).
 package workloads
 
 import (

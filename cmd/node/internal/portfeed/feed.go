@@ -78,7 +78,8 @@ func (f *Feed) notify() {
 	}
 }
 
-// Report implements network.GuardOptions.Report. It waits only for groups that the table doesn't have yet.
+// Report implements network.GuardOptions.Report. It waits only for groups that the table doesn't have yet. With a master of
+// Apache Mesos, there is no table.
 func (f *Feed) Report(ctx context.Context, report routing.PortReport) (*routing.PortTable, error) {
 	host, subscription := porttable.ReportOf(report)
 	f.mu.Lock()
@@ -90,16 +91,13 @@ func (f *Feed) Report(ctx context.Context, report routing.PortReport) (*routing.
 	f.mu.Unlock()
 
 	var table *routing.PortTable
-	isFormer, err := f.read(ctx, func() bool {
+	_, err := f.read(ctx, func() bool {
 		isComplete := f.isCurrent && f.table.Has(subscription.GetGroups())
 		if report.NeedsTable && isComplete && report.Version != f.version {
 			table = f.table.ForFilters(f.version)
 		}
 		return isComplete || !report.NeedsTable
 	})
-	if isFormer {
-		return f.Former.report(ctx, report, f.notify)
-	}
 	return table, err
 }
 
@@ -135,7 +133,7 @@ func (f *Feed) send(msg *local.HostChanged) {
 }
 
 // read calls try until it succeeds: immediately, and after each message. It holds f.mu during each call. isFormer means that the
-// master sends no table, so the caller must use f.Former.
+// master sends no table.
 func (f *Feed) read(ctx context.Context, try func() bool) (isFormer bool, err error) {
 	for {
 		f.mu.Lock()
