@@ -149,7 +149,7 @@ func TestVersionOfJoiningMaster(t *testing.T) {
 		{&local.QuorumMember{Address: earlier.Listener.Addr().String(), Joining: true}, false},
 	} {
 		masters := askVersions(t.Context(), api.ToAgents{Client: earlier.Client(), Scheme: "http"}, []*local.QuorumMember{{Leading: true}, test.member})
-		if err := version.Moves.Check(&local.ClusterVersions{Servers: masters}); (err == nil) != test.isOpen {
+		if err := version.SplitRecords.Check(&local.ClusterVersions{Servers: masters}); (err == nil) != test.isOpen {
 			t.Errorf("%v: %v", test.member, err)
 		}
 	}

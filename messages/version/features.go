@@ -10,18 +10,16 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// Features lists the features that nodes of earlier versions don't support. A new one gets the next level. Levels of
-// released features never change.
+// Features lists the features that some nodes don't support. A new one gets the next level. Levels of released features never change,
+// because they are stored. Up to the Floor, only fields remain: Apache Mesos and the original Marathon don't know them either.
 var Features = []Feature{
 	{1, "health checks with the protocol IMAGE", "healthChecks.protocol=IMAGE", Servers | Agents},
 	{1, "parameters without a Docker engine", "container.docker.parameters.key!=label", PreferredAgents},
-	StoredSecrets,
 	{2, "secrets of apps", "secrets", PreferredAgents},
 	{2, "configuration files", "container.volumes.content", Servers | Agents},
 	{2, "permissions of files", "container.volumes.permissions", Servers | Agents},
 	{2, "configuration files of pods", "pod.volumes.content", Servers | Agents},
 	{2, "permissions of files of pods", "pod.volumes.permissions", Servers | Agents},
-	Grants,
 	{2, "apps on every agent", "everyAgent", Servers},
 	{2, "apps that scale automatically", "autoscale", Servers},
 	{2, "priorities", "priority", Servers},
@@ -29,114 +27,41 @@ var Features = []Feature{
 	{2, "confined definitions", "confined", Servers | Agents},
 	{2, "release steps", "release", Servers},
 	{2, "canaries", "upgradeStrategy.canary", Servers},
-	Runs,
-	Moves,
 	{2, "named volumes", "container.volumes.persistent.name", Servers | Agents},
 	{2, "volumes at a path of the image", "container.volumes.persistent.noCopy", Servers | Agents},
 	{2, "mounted file systems", "container.volumes.external.provider=mount", Servers | Agents},
 	{2, "ports on one address", "container.portMappings.hostIp", Servers | Agents},
-	JobFields,
-	Network,
 	{3, "private ports", "container.portMappings.private=true", Servers | PreferredAgents},
-	JoinedHosts,
-	Notifications,
-	Routing,
-	Snapshots,
-	PushedImages,
+	pushedImages,
 	{3, "pushed images of pods", "pod.containers.image.id=troupe.internal/*", Servers | Agents},
 	{3, "backups of volumes", "container.volumes.persistent.backup", Servers},
-	{3, "records of volumes", "", Agents},
-	HostTasks,
 	{4, "one-off commands with input", "env.TROUPE_STDIN", Servers | Agents},
-	References,
 	{5, "members", "members", Servers | Agents},
-	Sets,
 	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
-	BatchFields,
-	ScriptFiles,
-	VolumeMoves,
-	HostMaintenance,
-	ImageVolumes,
+	imageVolumes,
 	{6, "checks for the primary", "primary", Servers | Agents},
-	MemberRuns,
-	Revisions,
 	SplitRecords,
 }
 
 // SplitRecords is format 2 of Marathon's state, in which versions and files have their own entries.
 var SplitRecords = Feature{7, "separate entries for versions and files", "", Servers}
 
-// Revisions are the versions of whole projects, with their entries in the masters, Marathon and Chronos.
-var Revisions = Feature{6, "revisions of projects", "", Servers}
+// jobFields are the fields of jobs that the original Chronos doesn't know.
+var jobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}
 
-// HostMaintenance is the entry of `troupe host upgrade`, `reboot` and `remove` in the registry.
-var HostMaintenance = Feature{5, "stored maintenances of hosts", "", Servers}
-
-// VolumeMoves are the transfers of named volumes between agents, and their entries in Marathon's state.
-var VolumeMoves = Feature{5, "moves of volumes", "", Servers | Agents}
-
-// BatchFields are the parts of stored batch jobs that earlier queues ignore or can't launch.
-var BatchFields = Feature{5, "batch jobs that select hosts, depend on an item, or have a script of more than 120 KB", "", Servers}
-
-// ScriptFiles are the tasks with hosttask.ScriptVariable.
-var ScriptFiles = Feature{5, "scripts of more than 120 KB", "", Agents}
-
-// References are the registry's entries with the references of frameworks. Until they can be stored, the leading master keeps
-// them only in memory.
-var References = Feature{5, "stored references of frameworks", "", Servers}
-
-// Sets are the stops that the master grants to members of sets, and stores in the registry.
-var Sets = Feature{5, "sets of tasks", "", Servers}
-
-// HostTasks are the tasks of package hosttask.
-var HostTasks = Feature{4, "batch jobs on the hosts' file system", "", Agents}
-
-// JobFields are the fields of jobs that earlier versions don't know.
-var JobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}
-
-// JobPaths are the paths of JobFields that apps don't have.
+// JobPaths are the paths of jobFields that apps don't have.
 var JobPaths = []string{"environmentVariables.secret", "container.volumes.secret", "container.pullConfig"}
 
-// jobFeatures contains JobFields once for each of its paths, and the features of pushed images.
-var jobFeatures = slices.Concat(JobFields.at(append([]string{
+// jobFeatures contains jobFields once for each of its paths, and the features of pushed images.
+var jobFeatures = slices.Concat(jobFields.at(append([]string{
 	"container.volumes.content", "container.volumes.file", "container.volumes.persistent.name", "confined=true",
-}, JobPaths...)), PushedImages.at([]string{"container.image=troupe.internal/*"}), []Feature{ImageVolumes})
+}, JobPaths...)), pushedImages.at([]string{"container.image=troupe.internal/*"}), []Feature{imageVolumes})
 
-// Features of Marathon that aren't fields.
-var (
-	Runs  = Feature{2, "one-off commands of apps", "", Servers}
-	Moves = Feature{2, "moves of instances", "", Servers}
+// pushedImages are the images that the masters store, and the definitions that name them.
+var pushedImages = Feature{3, "pushed images", "container.docker.image=troupe.internal/*", Servers | Agents}
 
-	MemberRuns = Feature{6, "one-off commands of members", "", Servers}
-)
-
-// Network is the network "troupe", whose first use adds entries to the registry.
-var Network = Feature{2, "service names", "", Servers}
-
-// JoinedHosts are the entries of `troupe join` and `troupe revoke` in the registry. Until they can be stored, the masters
-// keep them only in their files.
-var JoinedHosts = Feature{3, "joined hosts in the registry", "", Servers}
-
-// Notifications are the entries of `troupe alert` in the registry.
-var Notifications = Feature{3, "notifications", "", Servers}
-
-// Routing are the labels for the built-in load balancer that earlier versions ignore or reject.
-var Routing = Feature{3, "paths, wildcards, redirects, passwords and allowed addresses of domains", "", Servers}
-
-// Snapshots are the entry of `troupe snapshot setup` in the registry, and its jobs on agents.
-var Snapshots = Feature{3, "snapshots", "", Servers | Agents}
-
-// PushedImages are the images that the masters store, and the definitions that name them.
-var PushedImages = Feature{3, "pushed images", "container.docker.image=troupe.internal/*", Servers | Agents}
-
-// ImageVolumes are the volumes of apps and jobs that mount a pushed image.
-var ImageVolumes = Feature{6, "images as volumes", "container.volumes.image", Servers | Agents}
-
-// Grants is the feature of `troupe access` and `troupe token`.
-var Grants = Feature{2, "grants and tokens", "", Servers}
-
-// StoredSecrets are the entries of `troupe secret` in the registry.
-var StoredSecrets = Feature{2, "stored secrets", "", Servers}
+// imageVolumes are the volumes of apps and jobs that mount a pushed image.
+var imageVolumes = Feature{6, "images as volumes", "container.volumes.image", Servers | Agents}
 
 // Feature is a field, command or kind of stored entry that requires upgraded nodes.
 type Feature struct {
@@ -180,7 +105,7 @@ const (
 	LevelLabel = "troupe.level"
 )
 
-// Reported returns the version that nodes report to each other: Number and the level of this build, such as 0.2.0+4.
+// Reported returns the version that nodes report to each other: Number and the level of this build, such as 0.4.0+6.
 func Reported() string { return Number + "+" + strconv.Itoa(Features[len(Features)-1].Level) }
 
 // Level returns the level of a reported version; 0 for a node that reports none.

@@ -115,7 +115,7 @@ func TestOnlyPrivatePortsNeedUpgrade(t *testing.T) {
 }
 
 func TestPushedImagesNeedUpgrade(t *testing.T) {
-	for image, want := range map[string]int{"troupe.internal/shop/web": PushedImages.Level, "troupe.internal.example/web": 0} {
+	for image, want := range map[string]int{"troupe.internal/shop/web": pushedImages.Level, "troupe.internal.example/web": 0} {
 		app, pod, job := &marathon.App{}, &marathon.App{}, &chronos.Job{}
 		err := errors.Join(
 			protojson.Unmarshal([]byte(`{"container": {"docker": {"image": "`+image+`"}}}`), app),

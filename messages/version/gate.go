@@ -57,6 +57,9 @@ func (k Kind) Check(versions *local.ClusterVersions, before, after protoreflect.
 	}
 }
 
+// routingLevel is the level of the labels for the built-in load balancer.
+const routingLevel = 3
+
 // NewestField returns the field with the highest level in the JSON of a definition or of a list of them. Servers below this
 // level would ignore it. The level is 0 if all versions know the fields. The JSON consists of maps and slices.
 func (k Kind) NewestField(body any) (field string, level int) {
@@ -71,8 +74,8 @@ func (k Kind) NewestField(body any) (field string, level int) {
 		}
 	}
 	for _, label := range []string{marathon.PasswordLabel, marathon.AllowLabel, marathon.RedirectLabel, marathon.StripPathLabel} {
-		if _, found := find(body, "labels."+label, isSet); found && k == App && Routing.Level > level {
-			field, level = "labels."+label, Routing.Level
+		if _, found := find(body, "labels."+label, isSet); found && k == App && routingLevel > level {
+			field, level = "labels."+label, routingLevel
 		}
 	}
 	return field, level

@@ -211,7 +211,7 @@ func (s Service) checkVersion(method string, header http.Header) error {
 	if s.reported != nil {
 		*s.reported = reported
 	}
-	if method != http.MethodGet || reported == "" || version.Level(reported) >= version.Revisions.Level {
+	if method != http.MethodGet || reported == "" || version.Level(reported) >= version.Floor {
 		return nil
 	}
 	return Refused(fmt.Errorf("%s at %s has the version %s; upgrade the cluster to 0.4.0 first, with the command of that version",
