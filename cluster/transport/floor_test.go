@@ -25,27 +25,32 @@ var supported = map[string]bool{"0.4.0+6": true, "0.4.0+5": false, "0.3.0+5": fa
 const step = "upgrade to 0.4.0 first"
 
 func TestFloorOfAgents(t *testing.T) {
+	t.Parallel()
 	for reported, isSupported := range supported {
-		refused := make(chan string, 1)
-		n := begin(t, func(s *setting) {
-			s.Allow = []transport.Rule{{From: "agent", To: []string{"inbox"}, Messages: []string{"troupe.wire.RegisterAgent"}}}
-			s.TooOld = func(_ transport.Peer, cause *version.TooOldError) { refused <- cause.Reported }
+		t.Run(reported, func(t *testing.T) {
+			t.Parallel()
+			refused := make(chan string, 1)
+			n := begin(t, func(s *setting) {
+				s.Allow = []transport.Rule{{From: "agent", To: []string{"inbox"}, Messages: []string{"troupe.wire.RegisterAgent"}}}
+				s.TooOld = func(_ transport.Peer, cause *version.TooOldError) { refused <- cause.Reported }
+			})
+			registration := &wire.RegisterAgent{Agent: &mesos.AgentInfo{Hostname: new("a")}, TroupeVersion: &reported}
+			encoded, _ := proto.Marshal(registration)
+			f := forge(t, n)
+			f.greet()
+			f.Send(&wire.Frame{Items: sequence(&wire.Item{Item: &wire.Item_Letter{Letter: &wire.Letter{
+				To: new("inbox"), Type: new("troupe.wire.RegisterAgent"), Message: encoded}}})})
+			if isSupported {
+				n.expect(registration)
+			} else if err := f.end(); !strings.Contains(err.Error(), step) || <-refused != reported {
+				t.Errorf("%q: the stream ends with %v", reported, err)
+			}
 		})
-		registration := &wire.RegisterAgent{Agent: &mesos.AgentInfo{Hostname: new("a")}, TroupeVersion: &reported}
-		encoded, _ := proto.Marshal(registration)
-		f := forge(t, n)
-		f.greet()
-		f.Send(&wire.Frame{Items: sequence(&wire.Item{Item: &wire.Item_Letter{Letter: &wire.Letter{
-			To: new("inbox"), Type: new("troupe.wire.RegisterAgent"), Message: encoded}}})})
-		if isSupported {
-			n.expect(registration)
-		} else if err := f.end(); !strings.Contains(err.Error(), step) || <-refused != reported {
-			t.Errorf("%q: the stream ends with %v", reported, err)
-		}
 	}
 }
 
 func TestFloorInHello(t *testing.T) {
+	t.Parallel()
 	f, old := forge(t, begin(t)), hello()
 	old.TroupeVersion = new("0.3.0+5")
 	f.Send(&wire.Frame{Hello: old})
