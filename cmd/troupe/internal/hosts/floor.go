@@ -75,8 +75,8 @@ func tooOldPrograms(ctx context.Context, leader cli.Endpoint) (programs []string
 		return nil, err
 	}
 	for _, agent := range agents.GetGetAgents().GetAgents() {
-		if !strings.HasPrefix(agent.GetPid(), "slave(") { // Only Apache Mesos uses this name.
-			add("agent on "+agent.AgentInfo.GetHostname(), version.OfAgent(versions, agent.AgentInfo.GetId().GetValue()))
+		if reported := version.OfAgent(versions, agent.AgentInfo.GetId().GetValue()); reported != "" { // Those of Apache Mesos report none.
+			add("agent on "+agent.AgentInfo.GetHostname(), reported)
 		}
 	}
 	for _, f := range frameworks.GetGetFrameworks().GetFrameworks() {

@@ -19,15 +19,14 @@ import (
 
 func TestUpgradeChecksFloor(t *testing.T) {
 	const previous, older = "0.4.0+6", "0.3.0+5"
-	for _, c := range []struct{ name, master, agentName, agent, instance, problem, want string }{
-		{"previous release", previous, "agent(1)", previous, previous, "clock_off", ""},
-		{"Mesos agent", previous, "slave(1)", "", previous, "", ""},
-		{"old master", older, "agent(1)", previous, previous, "", "these are older: master at m:5050"},
-		{"old agent", previous, "agent(1)", older, previous, "", "these are older: agent on a"},
-		{"agent without a version", previous, "agent(1)", "", previous, "", "these are older: agent on a"},
-		{"old framework", previous, "agent(1)", previous, older, "", "these are older: own at f:80"},
-		{"unmounted volume", previous, "agent(1)", previous, previous, "volume_not_mounted", "volume_not_mounted"},
-		{"exposed devices", previous, "agent(1)", previous, previous, "devices_exposed", "devices_exposed"},
+	for _, c := range []struct{ name, master, agent, instance, problem, want string }{
+		{"previous release", previous, previous, previous, "clock_off", ""},
+		{"Mesos agent", previous, "", previous, "", ""},
+		{"old master", older, previous, previous, "", "these are older: master at m:5050"},
+		{"old agent", previous, older, previous, "", "these are older: agent on a"},
+		{"old framework", previous, previous, older, "", "these are older: own at f:80"},
+		{"unmounted volume", previous, previous, previous, "volume_not_mounted", "volume_not_mounted"},
+		{"exposed devices", previous, previous, previous, "devices_exposed", "devices_exposed"},
 	} {
 		mux := http.NewServeMux()
 		mux.HandleFunc("/instances", func(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +43,7 @@ func TestUpgradeChecksFloor(t *testing.T) {
 			agent := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("S0")}, Hostname: new("a")}
 			body, _ := proto.Marshal(&masterv1.Response{
 				GetAgents: &masterv1.Response_GetAgents{Agents: []*masterv1.Response_GetAgents_Agent{
-					{AgentInfo: agent, Pid: new(c.agentName + "@a:5051"), Active: new(true), Version: new("1.12.0")}}},
+					{AgentInfo: agent, Active: new(true), Version: new("1.12.0")}}},
 				GetFrameworks: &masterv1.Response_GetFrameworks{Frameworks: []*masterv1.Response_GetFrameworks_Framework{
 					{FrameworkInfo: &mesos.FrameworkInfo{Name: new("own"), User: new("")}, Active: new(true), Connected: new(true), Recovered: new(false)}}},
 			})

@@ -45,13 +45,10 @@ func (c *cluster) newMaintenance() *maintenance {
 	return &maintenance{cluster: c, timeout: defaultTimeout}
 }
 
-// errOutdated means that the masters can't store a maintenance.
-var errOutdated = errors.New("the masters must be upgraded first; run `troupe host upgrade`")
-
 // storedMaintenance returns the maintenance in progress, or nil.
 func storedMaintenance(ctx context.Context, leader cli.Endpoint) (*local.HostMaintenance, error) {
 	stored := &local.SetHostMaintenance{}
-	if err := leader.Get(ctx, local.HostMaintenancePath, stored); err != nil && rest.StatusOf(err) != http.StatusNotFound {
+	if err := leader.Get(ctx, local.HostMaintenancePath, stored); err != nil {
 		return nil, err
 	}
 	return stored.Maintenance, nil
@@ -87,16 +84,12 @@ func (m *maintenance) request(ctx context.Context, request *local.ChangeHostMain
 		decision = &local.HostMaintenanceDecided{}
 		err := s.leader.Exchange(ctx, http.MethodPost, local.HostMaintenancePath, bytes.NewReader(codec.AppendJSON(nil, request)), decision)
 		switch reason := cli.Printable(decision.Reason); {
-		case rest.StatusOf(err) == http.StatusNotFound:
-			return permanent{cli.Refused(errOutdated)}
 		case err != nil:
 			return err
 		case decision.Obstacle != nil:
 			return obstacle{reason, "--ignore_disruption_limit"}
 		case decision.Outcome == local.HostMaintenanceDecided_WAITING:
 			return obstacle{reason: reason}
-		case decision.Outcome == local.HostMaintenanceDecided_OUTDATED:
-			return permanent{cli.Refused(fmt.Errorf("%w (%s)", errOutdated, reason))}
 		case decision.Outcome != local.HostMaintenanceDecided_ACCEPTED:
 			return permanent{cli.Refused(errors.New(reason))}
 		}
@@ -171,7 +164,7 @@ func (m *maintenance) retry(ctx context.Context, attempt func() error) error {
 	}
 }
 
-// cancelAdvice is empty unless the masters store the maintenance.
+// cancelAdvice is empty until the maintenance has begun.
 func (m *maintenance) cancelAdvice() string {
 	if m.record.GetId() == "" {
 		return ""

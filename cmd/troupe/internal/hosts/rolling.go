@@ -170,39 +170,18 @@ func (r *rolling) announce(ctx context.Context, all []*host, isNew bool) error {
 	return nil
 }
 
-// store begins the maintenance at the masters, unless they already have it. If the masters are too old to store one, an upgrade keeps its
-// record in this process. Such an upgrade can still be repeated: it changes no agent's state, and each host records its installed package.
+// store begins the maintenance at the masters, unless they already have it.
 func (r *rolling) store(ctx context.Context) error {
-	if r.record.GetId() != "" {
+	if r.record != nil {
 		return nil
 	}
-	err := r.begin(ctx, r.action.kind(), r.target, r.hosts...)
-	if !errors.Is(err, errOutdated) || r.action.kind() != local.HostMaintenance_UPGRADE {
-		return err
-	}
-	if r.record == nil {
-		fmt.Fprintln(r.notes, "note: until the masters are upgraded, they can't keep a second operator from taking down another host")
-		r.record = &local.HostMaintenance{}
-		for _, h := range r.hosts {
-			r.record.Hosts = append(r.record.Hosts, &local.MaintainedHost{Name: h.address})
-		}
-	}
-	return nil
+	return r.begin(ctx, r.action.kind(), r.target, r.hosts...)
 }
 
-// enter is like advance, but also works for a maintenance that the masters don't store. It returns the host's state, which another command
-// may have advanced further.
+// enter is like advance, but returns the host's state, which another command may have advanced further.
 func (r *rolling) enter(ctx context.Context, h *host, wanted *local.MaintainedHost) (*local.MaintainedHost, error) {
-	if r.record.Id != "" {
-		err := r.advance(ctx, h, wanted)
-		return r.record.Host(h.address), err
-	}
-	state := r.record.Host(h.address)
-	if state.Phase == local.MaintainedHost_PENDING {
-		state.BootId, state.HealthyApps = wanted.BootId, wanted.HealthyApps
-	}
-	state.Phase = wanted.Phase
-	return state, nil
+	err := r.advance(ctx, h, wanted)
+	return r.record.Host(h.address), err
 }
 
 // maintainNext completes the host whose turn it is.

@@ -79,7 +79,7 @@ func TestTimeoutNamesOverride(t *testing.T) {
 	if cli.StatusOf(cli.ForScripts(err)) != cli.StatusNotRunning || !strings.Contains(err.Error(), "repeat it with --ignore_apps=/shop/db") {
 		t.Errorf("got %v", err)
 	}
-	if err := m.retry(t.Context(), func() error { return permanent{errOutdated} }); !errors.Is(err, errOutdated) {
+	if err := m.retry(t.Context(), func() error { return permanent{errReactivated} }); !errors.Is(err, errReactivated) {
 		t.Errorf("got %v", err)
 	}
 }

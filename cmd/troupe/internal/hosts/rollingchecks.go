@@ -34,7 +34,7 @@ func (r *rolling) checkReady(ctx context.Context, s servers, h *host) error {
 		return err
 	case now.agent == nil:
 		return r.checkLost(ctx, s, now)
-	case r.record.Id != "" && !now.agent.GetDeactivated():
+	case !now.agent.GetDeactivated():
 		return permanent{errReactivated}
 	}
 	if err := r.checkBatch(ctx, s, now); err != nil || r.action.kind() != local.HostMaintenance_REBOOT {
