@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -55,4 +56,12 @@ func (t *Transport) checkRegistration(peer Peer, message proto.Message) error {
 		return t.checkFloor(peer, registration.GetTroupeVersion())
 	}
 	return nil
+}
+
+// refuseIfTooOld sends an agent the reason before its stream is closed. It waits first, because the agent connects again at once, and
+// would flood both logs.
+func (s *session) refuseIfTooOld(cause error) {
+	if _, is := errors.AsType[*version.TooOldError](cause); is && sleep.For(s.t.ctx, longestBackoff) {
+		s.stream.refuse(cause)
+	}
 }

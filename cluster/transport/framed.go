@@ -11,9 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/stack"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // This file sends frames directly over a connection. An idle peer then costs one goroutine and one socket, whereas
@@ -94,9 +92,6 @@ func (t *Transport) serveFramed(f framed) {
 	conn := f.Conn
 	stop := context.AfterFunc(t.ctx, func() { conn.Close() })
 	end := func(err error) {
-		if _, isTooOld := errors.AsType[*version.TooOldError](err); isTooOld {
-			sleep.For(t.ctx, longestBackoff) // The peer connects again at once, and would flood both logs.
-		}
 		conn.SetWriteDeadline(time.Now().Add(time.Second))
 		f.refuse(err)
 		stop()

@@ -43,6 +43,7 @@ func (s *session) read() error {
 			return fmt.Errorf("read: %w", err)
 		}
 		if err := s.t.readers.handle(s); err != nil {
+			s.refuseIfTooOld(err)
 			return err
 		}
 	}
