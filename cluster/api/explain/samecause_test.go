@@ -2,7 +2,6 @@ package explain
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +25,16 @@ func appTrouble(kind, id, text string, hosts ...string) *trouble.Trouble {
 	}
 }
 
+// withReason sets the reason of a problem.
+func withReason(reason string, one *trouble.Trouble) *trouble.Trouble {
+	one.Reason = reason
+	return one
+}
+
+func goneBalancer(host string) *trouble.Trouble {
+	return &trouble.Trouble{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Hosts: []string{host}, Unit: "troupe-lb"}
+}
+
 // outline lists the keys of the causes with those of their consequences.
 func outline(folded []*trouble.Trouble) (text string) {
 	for _, one := range folded {
@@ -39,9 +48,10 @@ func outline(folded []*trouble.Trouble) (text string) {
 
 func TestAppsWithSameCauseShareEntry(t *testing.T) {
 	marathon := reporting("marathon")
-	marathon.Troubles = []*trouble.Trouble{appTrouble("app_failing", "/db", "fails repeatedly, last on h1: out of memory")}
+	marathon.Troubles = []*trouble.Trouble{withReason("memory", appTrouble("app_failing", "/db", "fails repeatedly, last on h1: out of memory"))}
 	for n := range 300 {
-		marathon.Troubles = append(marathon.Troubles, appTrouble("app_failing", fmt.Sprint("/shop/web-", n), fmt.Sprintf("fails repeatedly, last on h%d: no such image", n)))
+		one := appTrouble("app_failing", fmt.Sprint("/shop/web-", n), fmt.Sprintf("fails repeatedly, last on h%d: no such image", n))
+		marathon.Troubles = append(marathon.Troubles, withReason("image", one))
 	}
 	w := newWorld(t, marathon)
 	w.troubles(led)
@@ -65,7 +75,7 @@ func TestLostHostIsOneEntry(t *testing.T) {
 	marathon := reporting("marathon")
 	marathon.Troubles = []*trouble.Trouble{
 		appTrouble(kindWaits, "/shop/db", "is waiting", "h2"), appTrouble("domain_unserved", "/shop/db", "has no instance"), appTrouble(kindWaits, "/large", "is waiting"),
-		{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh h2 journalctl"},
+		goneBalancer("h2"),
 	}
 	w := newWorld(t, marathon, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "h2", UnreachableTime: since(time.Hour)})
 	w.troubles(led)
@@ -101,21 +111,22 @@ WARNING dns_gone 10.0.0.3
 // Jobs that wait for the volumes of a lost host follow from its loss. The volume of a drained host is no warning, and the services
 // of a removed host aren't reported, although it has joined under another name.
 func TestConsequencesOfAbsentHosts(t *testing.T) {
-	job := func(name, problem string) *trouble.Trouble {
+	job := func(name, volume string, hosts ...string) *trouble.Trouble {
 		return &trouble.Trouble{Kind: "job_waits", Severity: trouble.Severity_WARNING, Affected: []string{"job " + name}, AffectedCount: 1,
-			Text: "job " + name + " is due but waiting: " + problem}
+			Volume: volume, Hosts: hosts}
 	}
 	volume := func(name, host string) *trouble.Trouble {
-		return &trouble.Trouble{Kind: kindVolumeUnavailable, Severity: trouble.Severity_WARNING, Affected: []string{"volume " + name}, AffectedCount: 1, Hosts: []string{host}}
+		return &trouble.Trouble{Kind: kindVolumeUnavailable, Severity: trouble.Severity_WARNING, Affected: []string{"volume " + name}, AffectedCount: 1,
+			Volume: name, Hosts: []string{host}}
 	}
 	lost := func(id, host string, drained bool) *local.AgentForgotten {
 		return &local.AgentForgotten{AgentId: &mesos.AgentID{Value: &id}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: host, UnreachableTime: since(time.Minute), Deactivated: drained}
 	}
 	marathon := reporting("marathon")
 	marathon.Troubles = []*trouble.Trouble{
-		volume("/dumps", "h1"), volume("/spare", "h2"), job("dump", "volume /dumps is not on a connected host"),
-		job("report", "volume /reports is used when these hosts have registered, because one may have a later generation: h1"),
-		{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.3 journalctl"},
+		volume("/dumps", "h1"), volume("/spare", "h2"), job("dump", "/dumps"),
+		job("report", "/reports", "h1"),
+		goneBalancer("10.0.0.3"),
 	}
 	w := newWorld(t, marathon, lost("S1", "h1", false), lost("S2", "h2", true), lost("S3", "10.0.0.3", false),
 		&local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S3")}, Reason: local.AgentForgotten_GONE})
@@ -145,7 +156,7 @@ func TestAlerterGetsNoOutput(t *testing.T) {
 		reported = append(reported, (&trouble.Trouble{Kind: kind.Name, Text: "it fails", Reason: "MARKER"}).Quote("MARKER\nMARKER", ""))
 	}
 	marathon := reporting("marathon")
-	marathon.Troubles = append(slices.Clip(reported), appTrouble("app_failing", "/outdated", "fails repeatedly, last on h1: MARKER"))
+	marathon.Troubles = reported
 	w := newWorld(t, marathon, agentFact("S1", func(a *local.AgentChanged) { a.Troubles = reported }))
 	w.troubles(led)
 	allocator := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return w.refusals, nil })
@@ -252,7 +263,7 @@ func TestAppsOfDisconnectedMarathon(t *testing.T) {
 // A host whose apps report their own state is critical only through them. After its removal, nothing of it remains.
 func TestRemovedHost(t *testing.T) {
 	marathon := reporting("marathon")
-	marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host-of-S1 journalctl"}}
+	marathon.Troubles = []*trouble.Trouble{goneBalancer("host-of-S1")}
 	facts := []any{agentFact("S1", func(a *local.AgentChanged) { a.Connected = false }), marathon, taskFact("F", "t1", "web", mesos.TaskState_TASK_RUNNING, 0, "")}
 	listed := func(revoked string, facts ...any) string {
 		w := newWorld(t, facts...)
@@ -274,10 +285,11 @@ func TestRemovedHost(t *testing.T) {
 // Each failing service of a host has its own key, and shares an entry only with its own absence, which then leads to its log.
 func TestFailingServicesAreSeparate(t *testing.T) {
 	failing := func(unit string) *trouble.Trouble {
-		return &trouble.Trouble{Kind: kindServiceFailing, Severity: trouble.Severity_WARNING, Next: "journalctl --unit=" + unit + " --lines=20" + trouble.OnThatHost}
+		return &trouble.Trouble{Kind: kindServiceFailing, Severity: trouble.Severity_WARNING, Unit: unit,
+			Next: "journalctl --unit=" + unit + " --lines=20" + trouble.OnThatHost}
 	}
 	marathon := reporting("marathon")
-	marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host-of-S1 sudo systemctl enable --now troupe-lb"}}
+	marathon.Troubles = []*trouble.Trouble{goneBalancer("host-of-S1")}
 	w := newWorld(t, marathon, agentFact("S1", func(a *local.AgentChanged) {
 		a.Troubles = []*trouble.Trouble{failing("troupe-chronos"), failing("troupe-dns"), failing("troupe-lb")}
 	}))
@@ -330,7 +342,7 @@ func TestRebootOfDrainedHost(t *testing.T) {
 		"it has a task": {[]any{agent, taskFact("F", "t1", "web", mesos.TaskState_TASK_RUNNING, 0, "")}, "WARNING"},
 	} {
 		marathon := reporting("marathon")
-		marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host1 journalctl"}}
+		marathon.Troubles = []*trouble.Trouble{goneBalancer("host1")}
 		w := newWorld(t, append([]any{marathon}, c.facts...)...)
 		w.troubles(led)
 		h := &Troubles{Explainer: &Explainer{View: w.view, JoinedAt: func(at string) string { return map[string]string{ip: "host1"}[at] }}}
@@ -360,9 +372,9 @@ func TestAgentIsExplainedByTheNameOfItsHost(t *testing.T) {
 
 func TestLostRunFollowsFromItsHost(t *testing.T) {
 	chronos := reporting("chronos")
-	for _, job := range [][2]string{{"lost", "the agent has been unreachable since 2026-01-01T00:00:00Z"}, {"broken", "TASK_FAILED"}} {
+	for _, job := range [][]string{{"lost", "h2"}, {"broken"}} {
 		chronos.Troubles = append(chronos.Troubles, &trouble.Trouble{
-			Kind: "job_failing", Severity: trouble.Severity_WARNING, Text: "job " + job[0] + " has failed, last on h2: " + job[1], Affected: []string{"job " + job[0]}, AffectedCount: 1,
+			Kind: "job_failing", Severity: trouble.Severity_WARNING, Hosts: job[1:], Affected: []string{"job " + job[0]}, AffectedCount: 1,
 		})
 	}
 	w := newWorld(t, chronos, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "h2", UnreachableTime: since(time.Hour)})
@@ -386,7 +398,7 @@ func TestKnownTargets(t *testing.T) {
 func TestBlockedPortIsOneEntry(t *testing.T) {
 	marathon := reporting("marathon")
 	marathon.Troubles = []*trouble.Trouble{
-		appTrouble("app_unready", "/web", "has 0 of 1 instances ready, because its health check fails: dial tcp 10.108.1.2:80: i/o timeout"),
+		withReason(kinds.ReasonNoResponse, appTrouble("app_unready", "/web", "has 0 of 1 instances ready")),
 		appTrouble("app_unready", "/other", "has 0 of 1 instances ready, because its health check fails: 503"),
 	}
 	w := newWorld(t, marathon)
@@ -420,7 +432,7 @@ func TestExpiringAuthorityIsOneEntry(t *testing.T) {
 	var facts []any
 	for n, file := range []string{"ca.crt", "ca.crt", "host.crt"} {
 		facts = append(facts, agentFact(fmt.Sprint("S", n), func(a *local.AgentChanged) {
-			a.Troubles = []*trouble.Trouble{{Kind: "certificate", Severity: trouble.Severity_WARNING, Text: "its certificate " + file + " expires at 2030-01-01T00:00:00Z"}}
+			a.Troubles = []*trouble.Trouble{{Kind: "certificate", Severity: trouble.Severity_WARNING, Reason: file + " expires"}}
 		}))
 	}
 	w := newWorld(t, facts...)
