@@ -55,7 +55,8 @@ func TestUpgradeChecksFloor(t *testing.T) {
 		master := httptest.NewServer(mux)
 		err := checkFloor(t.Context(), cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()})
 		master.Close()
-		if c.want == "" && err != nil || c.want != "" && (cli.StatusOf(err) != cli.StatusRefused || !strings.Contains(err.Error(), c.want)) {
+		isRefused := cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused
+		if c.want == "" && err != nil || c.want != "" && (!isRefused || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
 		}
 	}
