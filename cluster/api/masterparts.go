@@ -46,7 +46,10 @@ func (m *Master) connectParts() {
 		Access: c.Access, Principal: c.Principal, ServicePrincipals: c.ServicePrincipals, Log: c.Log,
 	}
 	m.secrets.WatchRevisions()
-	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Inputs: m.workloads.ServeInputs, Now: c.Now, Joined: c.Joined}
+	m.grants = &grantapi.Server{
+		Store: c.Grants, Access: c.Access, View: m.view, Inputs: m.workloads.ServeInputs,
+		Now: c.Now, Joined: c.Joined,
+	}
 	m.snapshots = snapshotapi.New(snapshotapi.Config{
 		View: m.view, Messenger: c.Messenger, Snapshotter: c.Snapshotter, Agents: m.toAgents, Services: m.services, Secrets: m.secrets, Images: c.Images,
 		CopyState: m.copyState, Principal: c.Principal,
@@ -63,7 +66,8 @@ func (m *Master) connectParts() {
 		Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
 	})
 	m.instances = &instances.Server{
-		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked, Versions: c.Versions,
+		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked,
+		Versions:   c.Versions,
 		KindByName: m.services.KindByName, Firewalls: m.firewalls, Leads: m.leads, Ready: m.ready, NameMasters: m.nameMasters, Principal: c.Principal, BodyLimit: c.BodyLimit,
 		Published: m.secrets.CommitRevisions,
 	}

@@ -95,7 +95,8 @@ func (s *Scheduler) askInstances(call *local.InstanceCall, known, stream string,
 	}
 	defer response.Body.Close()
 	// A subscription finds its master by itself.
-	if call.GetSyncVolumes() == nil && call.GetPublishReferences() == nil && call.GetStopMembers() == nil && call.GetWatchRevisions() == nil {
+	if call.GetSyncVolumes() == nil && call.GetPublishReferences() == nil &&
+		call.GetStopMembers() == nil && call.GetWatchRevisions() == nil {
 		s.learnMasters(response.Header.Get(calls.MastersHeader))
 	}
 	content, err := io.ReadAll(response.Body)

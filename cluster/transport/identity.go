@@ -30,8 +30,8 @@ func (t *Transport) greeting(authentication string) ([]byte, error) {
 
 // helloFrame adds the description of this node to a hello, and encodes it.
 func (t *Transport) helloFrame(hello *wire.Hello) ([]byte, error) {
-	hello.Address, hello.Incarnation, hello.Kind, hello.Version = &t.self.Address, &t.self.Incarnation, &t.self.Kind, proto.Uint32(wireVersion)
-	hello.TroupeVersion = new(version.Reported())
+	hello.Address, hello.Incarnation, hello.Kind = &t.self.Address, &t.self.Incarnation, &t.self.Kind
+	hello.Version, hello.TroupeVersion = proto.Uint32(wireVersion), new(version.Reported())
 	encoded, err := proto.Marshal(hello)
 	return appendFrameHead(nil, frame{hello: encoded}), err
 }

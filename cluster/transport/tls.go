@@ -157,11 +157,13 @@ func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 }
 
 // dial opens a connection for a protocol.
-func (c *certificates) dial(ctx context.Context, address string, protocol string) (net.Conn, error) {
+func (c *certificates) dial(ctx context.Context, address, protocol string) (net.Conn, error) {
 	return c.dialWith(ctx, dialTCP, address, protocol)
 }
 
-func (c *certificates) dialWith(ctx context.Context, open func(context.Context, string, string) (net.Conn, error), address string, protocol string) (net.Conn, error) {
+func (c *certificates) dialWith(
+	ctx context.Context, open func(context.Context, string, string) (net.Conn, error), address, protocol string,
+) (net.Conn, error) {
 	conn, err := open(ctx, "tcp", address)
 	if err != nil || c == nil {
 		return conn, err

@@ -184,7 +184,9 @@ func tooOldInstances(all []trouble.Missing) (found []*trouble.Trouble) {
 
 func versionRefused(address string, cause error) *trouble.Trouble {
 	host, _, _ := net.SplitHostPort(address)
-	return &trouble.Trouble{Kind: "version_refused", Reason: address, Text: cause.Error(), Next: text.ShellLine("ssh", host, "troupe", "version")}
+	return &trouble.Trouble{
+		Kind: "version_refused", Reason: address, Text: cause.Error(), Next: text.ShellLine("ssh", host, "troupe", "version"),
+	}
 }
 
 // upgradeTime is how long an unfinished upgrade is only a notice.

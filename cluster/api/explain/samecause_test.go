@@ -116,8 +116,8 @@ func TestConsequencesOfAbsentHosts(t *testing.T) {
 			Volume: volume, Hosts: hosts}
 	}
 	volume := func(name, host string) *trouble.Trouble {
-		return &trouble.Trouble{Kind: kindVolumeUnavailable, Severity: trouble.Severity_WARNING, Affected: []string{"volume " + name}, AffectedCount: 1,
-			Volume: name, Hosts: []string{host}}
+		return &trouble.Trouble{Kind: kindVolumeUnavailable, Severity: trouble.Severity_WARNING, Affected: []string{"volume " + name},
+			AffectedCount: 1, Volume: name, Hosts: []string{host}}
 	}
 	lost := func(id, host string, drained bool) *local.AgentForgotten {
 		return &local.AgentForgotten{AgentId: &mesos.AgentID{Value: &id}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: host, UnreachableTime: since(time.Minute), Deactivated: drained}

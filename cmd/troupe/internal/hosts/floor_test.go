@@ -45,7 +45,8 @@ func TestUpgradeChecksFloor(t *testing.T) {
 				GetAgents: &masterv1.Response_GetAgents{Agents: []*masterv1.Response_GetAgents_Agent{
 					{AgentInfo: agent, Active: new(true), Version: new("1.12.0")}}},
 				GetFrameworks: &masterv1.Response_GetFrameworks{Frameworks: []*masterv1.Response_GetFrameworks_Framework{
-					{FrameworkInfo: &mesos.FrameworkInfo{Name: new("own"), User: new("")}, Active: new(true), Connected: new(true), Recovered: new(false)}}},
+					{FrameworkInfo: &mesos.FrameworkInfo{Name: new("own"), User: new("")},
+						Active: new(true), Connected: new(true), Recovered: new(false)}}},
 			})
 			w.Write(body)
 		})
@@ -53,7 +54,8 @@ func TestUpgradeChecksFloor(t *testing.T) {
 			w.Write(codec.AppendJSON(nil, &trouble.Troubles{Troubles: []*trouble.Trouble{{Kind: c.problem}}}))
 		})
 		master := httptest.NewServer(mux)
-		err := checkFloor(t.Context(), cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()})
+		access := cli.Access{Scheme: "http", Client: master.Client()}
+		err := checkFloor(t.Context(), cli.Endpoint{Access: access, Address: master.Listener.Addr().String()})
 		master.Close()
 		isRefused := cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused
 		if c.want == "" && err != nil || c.want != "" && (!isRefused || !strings.Contains(err.Error(), c.want)) {
