@@ -43,8 +43,9 @@ func (c *common) pushContents(ctx context.Context, log io.Writer) error {
 		content := c.project.Contents[name]
 		if c.builder.dryRun {
 			if !content.Deployed {
-				c.builder.planned = append(c.builder.planned, change{Kind: builtImage, ID: imageapi.FullName(content.Repository), Action: build,
-					Note: "has the files of " + content.Source, definition: definition{fromCompose: true}})
+				c.builder.planned = append(c.builder.planned,
+					change{Kind: builtImage, ID: imageapi.FullName(content.Repository), Action: build,
+						Note: "has the files of " + content.Source, definition: definition{fromCompose: true}})
 			}
 			continue
 		}

@@ -59,7 +59,8 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 
 // read returns the app in the API's format, and its ID, which may be the command's argument. Of the fields in kept, flags
 // change only their part; the rest is that of the file or of the existing app.
-func (f appFlags) read(command *cobra.Command, args []string, marathon apps.Marathon, kept ...string) (id string, app map[string]any, err error) {
+func (f appFlags) read(command *cobra.Command, args []string, marathon apps.Marathon, kept ...string) (id string, app map[string]any,
+	err error) {
 	app = map[string]any{}
 	if *f.file != "" {
 		if app, err = cli.ReadDefinition(*f.file, command.InOrStdin(), "app"); err != nil {

@@ -16,7 +16,8 @@ import (
 func refreshedImages(ctx context.Context, p apps.Marathon, app marathonapi.App) (images []string) {
 	if tag := apps.RefreshedTag(app.Spec); tag != "" && !apps.FollowsPushes(tag, "") && app.HasWritableMount() {
 		one := apps.Definition{ID: app.ID, Fields: app.Fields()}
-		images, _ = apps.Declared{Rollouts: p.Awaiting()}.CurrentImages(ctx, preflight.ListAgents(ctx, p.Service), one) // The launch reports errors.
+		// The launch reports errors.
+		images, _ = apps.Declared{Rollouts: p.Awaiting()}.CurrentImages(ctx, preflight.ListAgents(ctx, p.Service), one)
 	}
 	return images
 }

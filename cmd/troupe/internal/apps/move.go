@@ -29,7 +29,8 @@ and has room. The upgradeStrategy of each app applies; by default, a replacement
 	way, timeout := apps.DefineMarathon(set), apps.DefineMoveTimeout(set)
 	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		return cli.ForScripts(rebalance(command.Context(), way.API, command.OutOrStdout(), command.ErrOrStderr(), appid.Absolute(strings.Join(args, "")), *timeout))
+		return cli.ForScripts(rebalance(command.Context(), way.API, command.OutOrStdout(), command.ErrOrStderr(),
+			appid.Absolute(strings.Join(args, "")), *timeout))
 	}
 	return command
 }

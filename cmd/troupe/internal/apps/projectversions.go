@@ -211,7 +211,8 @@ func rollBackProject(command *cobra.Command, f apps.Rollouts, group string, numb
 		}
 	}
 	defer watchInterruptions(command, f.Marathon)()
-	if err = runAndReport(command, f, apps.Request{Kind: "apply", Remove: started.AwaitedRemovals, Revision: started}); command.Context().Err() != nil {
+	if err = runAndReport(command, f, apps.Request{Kind: "apply", Remove: started.AwaitedRemovals,
+		Revision: started}); command.Context().Err() != nil {
 		return err
 	}
 	_, other := f.Conclude(command.Context(), out, chronos, started, verbs, err != nil)

@@ -70,7 +70,8 @@ func printApp(out io.Writer, a apps.ShownApp, waits map[string]string) error {
 	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")
 	for _, task := range a.Tasks {
 		ports := strings.Trim(fmt.Sprint(task.Ports), "[]")
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version, a.Ports.Column(task.ID, task.Ports))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version,
+			a.Ports.Column(task.ID, task.Ports))
 	}
 	return table.Flush()
 }

@@ -24,7 +24,8 @@ func printMembers(out io.Writer, a apps.ShownApp) error {
 	for n := range int32(a.Members) {
 		name := appid.Member(path.Base(a.ID), n)
 		task := taskOfMember(a, name)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(name), memberRole(task), memberHealth(a, task), cmp.Or(task.Version, "-"), cli.Printable(cmp.Or(task.Host, "-")))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(name), memberRole(task), memberHealth(a, task), cmp.Or(task.Version, "-"),
+			cli.Printable(cmp.Or(task.Host, "-")))
 	}
 	fmt.Fprintln(table)
 	return table.Flush()

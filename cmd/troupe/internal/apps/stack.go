@@ -53,7 +53,8 @@ func inGroup(all []marathonapi.App, group string) ([]marathonapi.App, error) {
 }
 
 // newStackCommand returns a command for an app, or with --group for all apps of a group.
-func newStackCommand(name, short string, run func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error) *cobra.Command {
+func newStackCommand(name, short string,
+	run func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error) *cobra.Command {
 	command := &cobra.Command{Use: name + " ID", Short: short, Args: cli.Arguments(1, 1, "an app id")}
 	way := apps.DefineMarathonChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.Complete

@@ -58,7 +58,8 @@ func ranksOf(job *pb.Job) int {
 }
 
 // eachTask visits the sandboxes of the selected items that have started. It continues after an error.
-func eachTask(command *cobra.Command, c batchjobs.Client, id string, onlyFailed bool, visit func(t task, box sandbox.Sandbox, several bool) error) error {
+func eachTask(command *cobra.Command, c batchjobs.Client, id string, onlyFailed bool,
+	visit func(t task, box sandbox.Sandbox, several bool) error) error {
 	ctx := command.Context()
 	selection, status, err := selectedJobs(ctx, c, id)
 	if err != nil {

@@ -73,7 +73,8 @@ type submitFlags struct {
 }
 
 func defineSubmitFlags(set *flags.Set) *submitFlags {
-	job := &pb.Job{Cpus: 1, Mem: 512, Tasks: 1, GraceSeconds: uint32(batchjobs.DefaultGrace.Seconds()), Env: map[string]string{}, SecretEnv: map[string]string{}}
+	job := &pb.Job{Cpus: 1, Mem: 512, Tasks: 1, GraceSeconds: uint32(batchjobs.DefaultGrace.Seconds()), Env: map[string]string{},
+		SecretEnv: map[string]string{}}
 	f := &submitFlags{job: job}
 	set.StringVar(&job.Name, "name", "", "name in lists (default: that of the program)")
 	set.StringVar(&job.Group, "group", "", "group of the job, such as /lab (default: your only group)")

@@ -28,19 +28,21 @@ func newDeleteCommand() *cobra.Command {
   troupe image delete shop/web@1a2b3c4d5e6f`,
 		Args: cli.Arguments(1, cli.Any, "an image such as shop/web:41"),
 	}
-	cli.AtLeader(command, flags.On(command.Flags()), imageapi.TaggedNames, func(command *cobra.Command, leader cli.Endpoint, args []string) (failed error) {
-		for _, typed := range args {
-			var removal images.Removal
-			name, err := completeName(command.Context(), leader, strings.TrimPrefix(typed, "/"))
-			if err == nil {
-				err = imageapi.Call(command.Context(), leader, http.MethodDelete, images.Path+strings.TrimPrefix(name.String(), images.Host), nil, &removal)
+	cli.AtLeader(command, flags.On(command.Flags()), imageapi.TaggedNames,
+		func(command *cobra.Command, leader cli.Endpoint, args []string) (failed error) {
+			for _, typed := range args {
+				var removal images.Removal
+				name, err := completeName(command.Context(), leader, strings.TrimPrefix(typed, "/"))
+				if err == nil {
+					err = imageapi.Call(command.Context(), leader, http.MethodDelete,
+						images.Path+strings.TrimPrefix(name.String(), images.Host), nil, &removal)
+				}
+				if failed = errors.Join(failed, err); err == nil {
+					printRemoval(command.OutOrStdout(), removal, false)
+				}
 			}
-			if failed = errors.Join(failed, err); err == nil {
-				printRemoval(command.OutOrStdout(), removal, false)
-			}
-		}
-		return failed
-	})
+			return failed
+		})
 	return command
 }
 

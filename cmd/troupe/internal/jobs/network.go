@@ -38,7 +38,8 @@ func (f networkFlags) apply(ctx context.Context, job map[string]any, group strin
 	container, _ := job["container"].(map[string]any)
 	switch {
 	case *f.name == "" && *f.groups == "":
-		if container["image"] == nil || container["network"] != nil || !isBuilt && (group == "" || !way.Confines(ctx, job, group)) {
+		hasNoChoice := container["image"] == nil || container["network"] != nil
+		if hasNoChoice || !isBuilt && (group == "" || !way.Confines(ctx, job, group)) {
 			return nil
 		}
 		if preflight.CheckNetwork(ctx, chronos) != nil {

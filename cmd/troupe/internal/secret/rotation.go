@@ -82,7 +82,8 @@ func restartUsers(command *cobra.Command, s *secretapi.Services, secret *local.S
 	if err != nil {
 		return fmt.Errorf("the value is stored, but no app was restarted: %w\n%s", err, again)
 	}
-	outdated := slices.DeleteFunc(slices.Clone(secret.Users), func(user *local.SecretUser) bool { return user.Outdated == 0 || user.Kind == secretapi.KindJob })
+	outdated := slices.DeleteFunc(slices.Clone(secret.Users),
+		func(user *local.SecretUser) bool { return user.Outdated == 0 || user.Kind == secretapi.KindJob })
 	if len(definitions) == 0 && len(outdated) > 0 {
 		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
 	}
@@ -90,7 +91,8 @@ func restartUsers(command *cobra.Command, s *secretapi.Services, secret *local.S
 		if !apps.IsReleaseStep(one.Fields) || !secretapi.RefersTo(one, secret.Name) {
 			continue
 		}
-		if deployments, _ := s.Marathon.Deployments(ctx); slices.ContainsFunc(deployments, func(d marathonapi.Deployment) bool { return d.StepOf(one.ID) > d.CurrentStep }) {
+		if deployments, _ := s.Marathon.Deployments(ctx); slices.ContainsFunc(deployments,
+			func(d marathonapi.Deployment) bool { return d.StepOf(one.ID) > d.CurrentStep }) {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s runs when the deployment in progress continues\n", cli.Printable(one.ID))
 		} else {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s doesn't run now; it runs with the next change of the apps that depend on it, such as `troupe apply` of a Compose file\n", cli.Printable(one.ID))

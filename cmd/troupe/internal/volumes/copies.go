@@ -92,7 +92,7 @@ func pruneVolumes(ctx context.Context, c volumes.Client, out io.Writer, yes bool
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" has no current generation; `troupe volume delete "+v.ID+"` deletes it"))
 		case at >= 0 && found[at].State != "ready":
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))
-		case at >= 0 && (v.LastUsedAt != "" || v.Restored) && found[at].LastUsedAt == "" && !found[at].Restored:
+		case at >= 0 && hasData(v) && !hasData(found[at]):
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is still empty"))
 		case len(v.Apps) > 0:
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because the app "+v.Apps[0]+" may be waiting for it"))
@@ -132,3 +132,6 @@ func pruneVolumes(ctx context.Context, c volumes.Client, out io.Writer, yes bool
 	}
 	return err
 }
+
+// hasData reports whether a task or a restore has filled a generation.
+func hasData(v marathonapi.Volume) bool { return v.LastUsedAt != "" || v.Restored }

@@ -42,7 +42,8 @@ func (b beforeRestore) memberVolumes(name string) (names []string) {
 
 // restoreMember restores volumes of a member while the other members run, and switches to all of them at once. It asks the user if Marathon
 // requires a confirmation.
-func restoreMember(ctx context.Context, c volumes.Client, names []string, settings marathonapi.VolumeSettings, archive io.Reader, yes bool) ([]marathonapi.Volume, error) {
+func restoreMember(ctx context.Context, c volumes.Client, names []string, settings marathonapi.VolumeSettings, archive io.Reader,
+	yes bool) ([]marathonapi.Volume, error) {
 	settings.Confirmed = yes
 	found, err := restoreOnline(ctx, c, names, settings, archive)
 	if rest.CodeOf(err) != calls.CodeUnconfirmed {
@@ -58,7 +59,8 @@ func restoreMember(ctx context.Context, c volumes.Client, names []string, settin
 }
 
 // restoreOnline replaces volumes that can be in use. Marathon stops their instances for the switch.
-func restoreOnline(ctx context.Context, c volumes.Client, names []string, settings marathonapi.VolumeSettings, archive io.Reader) ([]marathonapi.Volume, error) {
+func restoreOnline(ctx context.Context, c volumes.Client, names []string, settings marathonapi.VolumeSettings,
+	archive io.Reader) ([]marathonapi.Volume, error) {
 	var filled []marathonapi.Volume
 	for _, name := range names {
 		volume, err := c.FillFromArchive(ctx, c.BeginOnlineRestore, name, settings, archive)

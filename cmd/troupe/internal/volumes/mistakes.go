@@ -182,7 +182,8 @@ func warnOfOtherVolumes(ctx context.Context, c volumes.Client, warnings io.Write
 
 // warnOfHostPaths names each path of the host to which an app or a job of the volumes writes, because archives and moves leave it out.
 // The volume that keeps a Compose service on its host even has no files at all. The result reports whether there is such a path.
-func warnOfHostPaths(ctx context.Context, c volumes.Client, warnings io.Writer, scheduled map[string][]*chronos.JobStatus, found ...marathonapi.Volume) bool {
+func warnOfHostPaths(ctx context.Context, c volumes.Client, warnings io.Writer, scheduled map[string][]*chronos.JobStatus,
+	found ...marathonapi.Volume) bool {
 	warned := map[[2]string]bool{}
 	for _, volume := range found {
 		warn := func(writer, hostPath, mode string) {

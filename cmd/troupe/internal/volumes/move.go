@@ -130,7 +130,8 @@ func warnOfMoves(ctx context.Context, c volumes.Client, warnings io.Writer, plan
 }
 
 // followMoves waits until all moves have ended. It then waits for the apps of the volumes that have moved.
-func followMoves(ctx context.Context, c volumes.Client, timeout time.Duration, out, warnings io.Writer, before beforeRestore, found []marathonapi.Volume) (failed error) {
+func followMoves(ctx context.Context, c volumes.Client, timeout time.Duration, out, warnings io.Writer, before beforeRestore,
+	found []marathonapi.Volume) (failed error) {
 	var moved []marathonapi.Volume
 	for _, volume := range slices.DeleteFunc(found, func(v marathonapi.Volume) bool { return v.Move == nil }) {
 		now, err := awaitMove(ctx, c, volume)

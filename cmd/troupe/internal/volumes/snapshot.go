@@ -29,7 +29,8 @@ type snapshotOptions struct {
 
 // restoreChosen implements `troupe volume restore --snapshot`. The first result is the volume with this name or, for a whole set,
 // that of the chosen member.
-func restoreChosen(ctx context.Context, c volumes.Client, out io.Writer, name string, settings marathonapi.VolumeSettings, o snapshotOptions, users restoreplan.Definitions) ([]marathonapi.Volume, error) {
+func restoreChosen(ctx context.Context, c volumes.Client, out io.Writer, name string, settings marathonapi.VolumeSettings,
+	o snapshotOptions, users restoreplan.Definitions) ([]marathonapi.Volume, error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return nil, err
@@ -152,7 +153,8 @@ func (o snapshotOptions) restores(status *snapshots.Status, users restoreplan.De
 		return nil, cli.UsageError{Err: errors.New("flag --discard_current can't be used with --together; scale the apps to 0, and restore each volume with --alone and the same time")}
 	}
 	for _, other := range plan.Found {
-		all = append(all, volumes.Restore{Name: other.Volume, Snapshot: other, Settings: marathonapi.VolumeSettings{Host: own.Settings.Host, WholeSet: own.Settings.WholeSet}})
+		all = append(all, volumes.Restore{Name: other.Volume, Snapshot: other,
+			Settings: marathonapi.VolumeSettings{Host: own.Settings.Host, WholeSet: own.Settings.WholeSet}})
 	}
 	return all, nil
 }

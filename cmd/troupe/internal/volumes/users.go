@@ -80,7 +80,8 @@ func (b beforeRestore) wasRunning(id string) bool {
 // awaitUsers waits until the apps of restored volumes run. It returns an error if an app fails, or if an app that was running can't be
 // launched again. The error contains the commands that undo the restore. If an app wasn't running before and still waits, awaitUsers only
 // prints a warning.
-func awaitUsers(ctx context.Context, c volumes.Client, timeout time.Duration, out, warnings io.Writer, before beforeRestore, restored []marathonapi.Volume) error {
+func awaitUsers(ctx context.Context, c volumes.Client, timeout time.Duration, out, warnings io.Writer, before beforeRestore,
+	restored []marathonapi.Volume) error {
 	now, err := c.Volumes(ctx)
 	if err != nil {
 		return err

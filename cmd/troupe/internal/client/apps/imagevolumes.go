@@ -69,7 +69,8 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 			change.formerImage = known[0]
 			if tag := RefreshedTag(marathonapi.SpecOf(change.After)); tag != "" && len(change.NewImages) == 0 {
 				all := agents()
-				change.nextImage, _ = CurrentImage(ctx, d.API, all, id, tag, slices.Sorted(maps.Keys(hosts))) // The launch has the same fallback.
+				// The launch has the same fallback.
+				change.nextImage, _ = CurrentImage(ctx, d.API, all, id, tag, slices.Sorted(maps.Keys(hosts)))
 			}
 		}
 	}

@@ -86,7 +86,8 @@ func (d Declared) Obstacles(ctx context.Context, id string, s PlannedService, ag
 
 // BlockedUpdate returns why a planned update will wait for the resources of an old instance; empty if it won't. cpus is the largest
 // reservation with which the new instance would fit. It is negative if the instance lacks something other than CPUs.
-func (f Rollouts) BlockedUpdate(ctx context.Context, id string, s PlannedService, listAgents func() preflight.Agents) (reason string, cpus float64) {
+func (f Rollouts) BlockedUpdate(ctx context.Context, id string, s PlannedService,
+	listAgents func() preflight.Agents) (reason string, cpus float64) {
 	next := marathonapi.SpecOf(s.After)
 	if !s.Restart || s.Replaced == 0 || !keepsOldInstances(next) || next.Instances < s.Replaced {
 		return "", -1

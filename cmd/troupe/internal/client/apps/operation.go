@@ -162,7 +162,8 @@ func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error
 func (c *Change) isActive() bool {
 	for n, part := range c.Op.Parts {
 		switch {
-		case part.State == pb.Part_WAITING && slices.ContainsFunc(part.After, func(earlier int32) bool { return operation.IsOpen(c.Op.Parts[earlier]) }):
+		case part.State == pb.Part_WAITING && slices.ContainsFunc(part.After,
+			func(earlier int32) bool { return operation.IsOpen(c.Op.Parts[earlier]) }):
 		case !operation.IsOpen(part), part.State == pb.Part_DEPLOYING && (part.Hold != nil || part.Failure != nil):
 		case part.Hold == nil:
 			return true

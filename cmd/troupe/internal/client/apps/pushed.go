@@ -46,7 +46,8 @@ func PushedDigest(ctx context.Context, client marathonapi.Client, image string) 
 }
 
 // CurrentImage returns the image of a tag, as NAME@DIGEST. Agents look up those that the user can't read from the masters.
-func CurrentImage(ctx context.Context, client marathonapi.Client, agents preflight.Agents, id, tag string, hosts []string) (image string, err error) {
+func CurrentImage(ctx context.Context, client marathonapi.Client, agents preflight.Agents, id, tag string,
+	hosts []string) (image string, err error) {
 	digest := PushedDigest(ctx, client, tag)
 	if digest == "" {
 		if digest, err = agents.ImageDigest(ctx, tag, appid.Parent(appid.Absolute(id)), hosts); err != nil {

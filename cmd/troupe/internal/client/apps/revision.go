@@ -81,7 +81,8 @@ func (d Declared) IsPartlyApplied(ctx context.Context, group string) (bool, erro
 
 // Conclude prints what has become of the jobs and secrets of a revision after its operation, and reports whether the revision is
 // committed. verbs describes the change of each job, such as "created". hasFailed means that the caller reports a failure of apps.
-func (f Rollouts) Conclude(ctx context.Context, out io.Writer, chronos jobs.Chronos, started *Revision, verbs map[string]string, hasFailed bool) (bool, error) {
+func (f Rollouts) Conclude(ctx context.Context, out io.Writer, chronos jobs.Chronos, started *Revision, verbs map[string]string,
+	hasFailed bool) (bool, error) {
 	var r *pb.Revision
 	err := f.Poll(ctx, "the commit of the revision", func() (bool, error) {
 		found, err := ReadRevisions(ctx, f.API, started.Group, "")

@@ -98,7 +98,8 @@ func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]st
 	} else if check != "" {
 		check = "its health check fails: " + check
 	}
-	reason := cmp.Or(app.LostHost(), pullProgress(ctx, c.API, app, t.Version), app.Rollout.Pulling(), waits[app.ID], check, app.Rollout.Refusal(), app.UnreachableHost())
+	reason := cmp.Or(app.LostHost(), pullProgress(ctx, c.API, app, t.Version), app.Rollout.Pulling(), waits[app.ID], check,
+		app.Rollout.Refusal(), app.UnreachableHost())
 	status, prefix := reason, fmt.Sprintf("%s: %d of %d new instances ready; ", id, app.Rollout.Ready, app.Instances)
 	switch gate := app.Gate(); {
 	case gate != "" && reason != "" && len(app.Rollout.Canaries) > 0:

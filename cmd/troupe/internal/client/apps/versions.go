@@ -110,7 +110,8 @@ type ShownVersion struct {
 func (v Versions) Described(deploying bool) []ShownVersion {
 	all := make([]ShownVersion, len(v.Versions))
 	for i, version := range v.Versions {
-		all[i] = ShownVersion{Version: version, Result: "worked", Author: v.Authors[version], Images: v.Images[version], Changes: []diff.Difference{}}
+		all[i] = ShownVersion{Version: version, Result: "worked", Author: v.Authors[version], Images: v.Images[version],
+			Changes: []diff.Difference{}}
 		switch {
 		case slices.Contains(v.Failed, version):
 			all[i].Result = "failed"

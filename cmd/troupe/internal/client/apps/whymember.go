@@ -68,7 +68,8 @@ func (a ShownApp) explainMemberStart(e *explain.Explanation, queue []marathonapi
 		}
 	}
 	failed, _ := time.Parse(time.RFC3339, a.LastTaskFailure.Timestamp)
-	if time.Since(failed) < recently && slices.ContainsFunc(a.Volumes, func(v marathonapi.Volume) bool { return v.IsCurrent() && v.Host == a.LastTaskFailure.Host }) {
+	if time.Since(failed) < recently && slices.ContainsFunc(a.Volumes,
+		func(v marathonapi.Volume) bool { return v.IsCurrent() && v.Host == a.LastTaskFailure.Host }) {
 		a.explainFailure(e)
 		return
 	}

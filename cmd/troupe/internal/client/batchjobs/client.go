@@ -195,7 +195,8 @@ func (s Selection) Contains(item *pb.Item) bool { return s.Text == "" || s.Items
 
 // Selects reports whether an item is selected, by its index or by its number. Unlike Contains, it also compares the job.
 func (s Selection) Selects(status *pb.Status, item *pb.Item) bool {
-	return s.ID == status.Id && s.Contains(item) || s.Text == "" && status.FirstNumber != 0 && s.ID == status.Number(item)
+	isNumberOfItem := s.Text == "" && status.FirstNumber != 0 && s.ID == status.Number(item)
+	return s.ID == status.Id && s.Contains(item) || isNumberOfItem
 }
 
 // Matches reports whether a job has a selected item.

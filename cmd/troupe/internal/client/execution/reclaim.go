@@ -46,7 +46,8 @@ func (e *Execution) reportDemand(s *framework.Session) {
 		if e.Group {
 			waiting = 1
 		}
-		list = []framework.Demand{{Name: e.Tasks[0].GetName(), Resources: e.Needs(), Tasks: waiting, Avoid: slices.Sorted(maps.Keys(e.unsuitable))}}
+		list = []framework.Demand{{Name: e.Tasks[0].GetName(), Resources: e.Needs(), Tasks: waiting,
+			Avoid: slices.Sorted(maps.Keys(e.unsuitable))}}
 	}
 	e.demands.Report(s, list)
 	e.watchDemand(s)

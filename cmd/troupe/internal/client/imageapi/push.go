@@ -33,7 +33,8 @@ type push struct {
 }
 
 // PushImage stores an image in the repository of name. If movesTag is false, the image gets no tag yet, and only its digest names it.
-func PushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from Source, platform v1.Platform, name images.Name, movesTag bool) (Pushed, error) {
+func PushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from Source, platform v1.Platform, name images.Name,
+	movesTag bool) (Pushed, error) {
 	p := &push{Repository: Repository{leader, name.Repository}, platform: platform}
 	end := cli.ShowActivity(func() string { return fmt.Sprintf("pushing %s: %s", name.Repository, &p.progress) })
 	p.stored = p.related(ctx, name.Reference())

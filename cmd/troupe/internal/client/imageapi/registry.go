@@ -51,7 +51,8 @@ func (e connectionError) Unwrap() error { return e.error }
 
 // read decodes a manifest or a configuration, and also returns its content.
 func (r Repository) read(ctx context.Context, kind, digest string, into any) ([]byte, error) {
-	response, err := r.Leader.Ask(ctx, http.MethodGet, r.path(kind, digest), nil, string(types.OCIManifestSchema1+","+types.DockerManifestSchema2))
+	response, err := r.Leader.Ask(ctx, http.MethodGet, r.path(kind, digest), nil,
+		string(types.OCIManifestSchema1+","+types.DockerManifestSchema2))
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,8 @@ func Configure(ctx context.Context, leader cli.Endpoint, setup *snapshots.Setup)
 
 // Fill writes the files of a snapshot into a new generation of a volume.
 func Fill(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, agentID, persistenceID string) error {
-	_, err := Request(ctx, leader, "restore", &snapshots.RestoreSnapshot{Id: one.Id, Agent: &snapshots.Agent{Id: agentID}, PersistenceId: persistenceID})
+	_, err := Request(ctx, leader, "restore", &snapshots.RestoreSnapshot{Id: one.Id, Agent: &snapshots.Agent{Id: agentID},
+		PersistenceId: persistenceID})
 	return err
 }
 
@@ -95,7 +96,8 @@ func WithEarlier(ctx context.Context, leader cli.Endpoint, err error, volume str
 // Verify reads a snapshot on the host of a generation, and checks that it would fit there after the deletion of that generation.
 func Verify(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, agentID, persistenceID string) error {
 	defer cli.ShowActivity(func() string { return "reading the snapshot before anything is deleted" })()
-	_, err := Request(ctx, leader, "restore", &snapshots.RestoreSnapshot{Id: one.Id, Agent: &snapshots.Agent{Id: agentID}, PersistenceId: persistenceID, Verify: true})
+	_, err := Request(ctx, leader, "restore", &snapshots.RestoreSnapshot{Id: one.Id, Agent: &snapshots.Agent{Id: agentID},
+		PersistenceId: persistenceID, Verify: true})
 	return err
 }
 

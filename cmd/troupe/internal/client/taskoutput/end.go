@@ -13,7 +13,8 @@ import (
 const killInterval = 100 * time.Millisecond
 
 // AwaitEnd returns the final state of the task. If it is still running at the time of overdue, it calls insist.
-func AwaitEnd(ctx context.Context, e cli.Endpoint, task cli.TaskState, overdue <-chan time.Time, insist func() error) (state string, err error) {
+func AwaitEnd(ctx context.Context, e cli.Endpoint, task cli.TaskState, overdue <-chan time.Time,
+	insist func() error) (state string, err error) {
 	look := time.NewTicker(killInterval)
 	defer look.Stop()
 	var failover time.Time

@@ -139,7 +139,8 @@ const RemoteInterval = 200 * time.Millisecond
 
 // OutputOverHTTP copies the output from the agents, which serve the sandboxes over HTTP.
 func OutputOverHTTP(ctx context.Context, way cli.Access, isGroup bool) *TaskOutput {
-	return &TaskOutput{Interval: RemoteInterval, Reader: func(s *framework.Session, offer *mesos.Offer, status *mesos.TaskStatus, name string) func(io.Writer) error {
+	return &TaskOutput{Interval: RemoteInterval, Reader: func(s *framework.Session, offer *mesos.Offer, status *mesos.TaskStatus,
+		name string) func(io.Writer) error {
 		address := offer.GetUrl().GetAddress()
 		agent, err := way.Endpoint(net.JoinHostPort(address.GetIp(), strconv.Itoa(int(address.GetPort()))))
 		executor, inside := status.GetTaskId().GetValue(), ""

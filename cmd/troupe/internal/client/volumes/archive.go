@@ -18,7 +18,8 @@ import (
 )
 
 // Transfer reads or writes the archive of a volume on its agent. It takes as long as the size requires.
-func (c Client) Transfer(ctx context.Context, volume marathonapi.Volume, method string, query url.Values, archive io.Reader) (*http.Response, error) {
+func (c Client) Transfer(ctx context.Context, volume marathonapi.Volume, method string, query url.Values,
+	archive io.Reader) (*http.Response, error) {
 	if !volume.Available {
 		return nil, cli.NotRunning(errors.New(cli.Printable(cmp.Or(volume.Problem, "volume "+volume.ID+" is on "+target.Host(volume.Host)+", which is not available"))))
 	}

@@ -26,7 +26,8 @@ func RestoreArchive(ctx context.Context, marathon marathonapi.Client, name strin
 type beginRestore func(context.Context, string, marathonapi.VolumeSettings) (marathonapi.Volume, error)
 
 // FillFromArchive adds a generation with the files of an archive. A nil archive leaves it empty.
-func (c Client) FillFromArchive(ctx context.Context, begin beginRestore, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
+func (c Client) FillFromArchive(ctx context.Context, begin beginRestore, name string, settings marathonapi.VolumeSettings,
+	archive io.Reader) (marathonapi.Volume, error) {
 	settings.Empty = archive == nil
 	volume, err := c.afterMove(ctx, func() (marathonapi.Volume, error) { return begin(ctx, name, settings) })
 	if err != nil {
@@ -53,7 +54,8 @@ func (c Client) FillFromArchive(ctx context.Context, begin beginRestore, name st
 }
 
 // RestoreVolume replaces a volume that isn't in use by a new generation; see FillFromArchive.
-func (c Client) RestoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
+func (c Client) RestoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings,
+	archive io.Reader) (marathonapi.Volume, error) {
 	volume, err := c.FillFromArchive(ctx, c.BeginRestore, name, settings, archive)
 	if err != nil {
 		return volume, err
@@ -123,7 +125,8 @@ func (c Client) SwitchTo(ctx context.Context, filled []marathonapi.Volume) ([]ma
 }
 
 // whenUnused repeats a request that stops the instances on a volume, until it has had its effect.
-func (c Client) whenUnused(ctx context.Context, request func() (marathonapi.Volume, error), done func(marathonapi.Volume) bool) (marathonapi.Volume, error) {
+func (c Client) whenUnused(ctx context.Context, request func() (marathonapi.Volume, error),
+	done func(marathonapi.Volume) bool) (marathonapi.Volume, error) {
 	var problem atomic.Pointer[string]
 	problem.Store(new("waiting for Marathon"))
 	defer c.showActivity(func() string { return cli.Printable(*problem.Load()) })()

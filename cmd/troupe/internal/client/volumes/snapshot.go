@@ -52,7 +52,8 @@ func (c Client) RestoreSnapshots(ctx context.Context, restores []Restore, discar
 }
 
 // fill adds a generation with the files of a snapshot.
-func (c Client) fill(ctx context.Context, name string, settings marathonapi.VolumeSettings, one *snapshots.Snapshot, discard bool) (marathonapi.Volume, error) {
+func (c Client) fill(ctx context.Context, name string, settings marathonapi.VolumeSettings, one *snapshots.Snapshot,
+	discard bool) (marathonapi.Volume, error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return marathonapi.Volume{}, err

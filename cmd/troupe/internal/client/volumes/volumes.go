@@ -37,7 +37,8 @@ func (c Client) showActivity(at func() string) (end func()) {
 const VolumeTimeout = time.Minute
 
 // AwaitVolume waits until a volume has a state. After the timeout, its error contains the volume's problem.
-func (c Client) AwaitVolume(ctx context.Context, volume marathonapi.Volume, done func(marathonapi.Volume) bool) (marathonapi.Volume, error) {
+func (c Client) AwaitVolume(ctx context.Context, volume marathonapi.Volume,
+	done func(marathonapi.Volume) bool) (marathonapi.Volume, error) {
 	var problem atomic.Pointer[string]
 	problem.Store(new(volume.Problem))
 	defer c.showActivity(func() string { return cli.Printable(*problem.Load()) })()
@@ -83,7 +84,9 @@ func Create(ctx context.Context, marathon marathonapi.Client, name string, setti
 
 // AwaitRecord waits until the disk of a chosen copy has recorded the choice, so that an older backup can't undo it.
 func (c Client) AwaitRecord(ctx context.Context, chosen marathonapi.Volume) (marathonapi.Volume, error) {
-	volume, err := c.AwaitVolume(ctx, chosen, func(v marathonapi.Volume) bool { return v.Available || v.PersistenceID != chosen.PersistenceID })
+	volume, err := c.AwaitVolume(ctx, chosen, func(v marathonapi.Volume) bool {
+		return v.Available || v.PersistenceID != chosen.PersistenceID
+	})
 	if err == nil && volume.PersistenceID != chosen.PersistenceID {
 		return volume, errors.New(cli.Printable("another generation of " + chosen.Name + " has been chosen in the meantime; see `troupe volume list`"))
 	}
