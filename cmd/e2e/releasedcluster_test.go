@@ -19,41 +19,92 @@ import (
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// Each folder testdata/released/VERSION has the files of a cluster of that release, and the script that has recorded them.
+// releases are the recorded releases, oldest first. testdata/released/record.sh has written the files of a cluster of each to
+// RELEASE.tar.xz. The builds before 0.1.0 are named after their commits.
+var releases = []string{"b10245a", "e4025927", "9d8de443", "0.1.0", "0.2.0", "0.3.0", "0.4.0"}
+
+// The first releases whose recordings have a feature.
+const (
+	withQuorum    = "e4025927" // and with Chronos
+	withCompose   = "9d8de443"
+	withSecrets   = "0.1.0" // and with grants, named volumes and files in definitions
+	withKit       = "0.2.0" // and with pushed images and the batch queue
+	withProjects  = "0.3.0" // and with the masters' record of what definitions use
+	withRevisions = "0.4.0"
+	// withExactResponses is the first release that responds with the same fields as this version.
+	withExactResponses = "0.4.0"
+)
+
+// The cluster of each release continues after a power cut, and that of the last one is also restored.
+func TestReleasedClusters(t *testing.T) {
+	hosttest.Long(t)
+	for _, release := range releases {
+		withRelease(t, release, "restart", releasedCluster.restart)
+	}
+	restoreRelease(t, releases[len(releases)-1])
+}
+
+func TestRestoreOfEarlierReleases(t *testing.T) {
+	hosttest.Slow(t, "upgrades")
+	for _, release := range releases[:len(releases)-1] {
+		restoreRelease(t, release)
+	}
+}
+
+func restoreRelease(t *testing.T, release string) {
+	withRelease(t, release, "backup", releasedCluster.restoreBackup)
+	if isSince(release, withQuorum) { // Earlier clusters restart in this way.
+		withRelease(t, release, "single-host", releasedCluster.startSingleHost)
+	}
+	if isSince(release, withKit) {
+		withRelease(t, release, "kit", releasedCluster.restoreKit)
+	}
+}
+
+func isSince(release, first string) bool {
+	return slices.Index(releases, release) >= slices.Index(releases, first)
+}
 
 // releasedRoot is where the recorded cluster had its files.
 const releasedRoot = "/srv"
 
 // releasedCluster runs the current program with the files of a release, which include the settings of its daemons.
-type releasedCluster struct{ *secretCluster }
+type releasedCluster struct {
+	*secretCluster
+	release string
+}
 
-// forEachRelease runs a test with the files of each release, in a process with its own network and mounts. These tests
+func (c releasedCluster) is(first string) bool { return isSince(c.release, first) }
+
+// withRelease runs a subtest with the files of a release, in a process with its own network and mounts. These tests
 // aren't parallel, since an agent takes all containers with sandboxes in its work directory for its own.
-func forEachRelease(t *testing.T, test func(c releasedCluster)) {
-	hosttest.Long(t)
-	needProgram(t, "busybox")
-	needProgram(t, "restic")
-	archives, _ := filepath.Glob("testdata/released/*/cluster.tar.gz")
-	if len(archives) == 0 {
-		t.Fatal("no release is recorded")
+func withRelease(t *testing.T, release, name string, test func(releasedCluster)) {
+	for _, program := range []string{"busybox", "restic", "xz"} {
+		needProgram(t, program)
 	}
-	for _, archive := range archives {
-		t.Run(filepath.Base(filepath.Dir(archive)), func(t *testing.T) {
-			if !networktest.Alone(t) {
-				return
-			}
-			dir := processtest.TempDir(t)
-			if output, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput(); err != nil {
-				t.Fatalf("%v: %s", err, output)
-			}
-			if err := syscall.Mount(dir, releasedRoot, "", syscall.MS_BIND, ""); err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { syscall.Unmount(releasedRoot, syscall.MNT_DETACH) })
-			test(releasedCluster{&secretCluster{t: t, files: releasedRoot, masters: "127.0.0.1:5050,127.0.0.1:5060,127.0.0.1:5070",
-				env: []string{"MESOS_CREDENTIAL=ops.credential"}}})
-		})
-	}
+	t.Run(release+"-"+name, func(t *testing.T) {
+		if !networktest.Alone(t) {
+			return
+		}
+		dir := processtest.TempDir(t)
+		if output, err := exec.Command("tar", "-xJf", "testdata/released/"+release+".tar.xz", "-C", dir).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, output)
+		}
+		if err := syscall.Mount(dir, releasedRoot, "", syscall.MS_BIND, ""); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { syscall.Unmount(releasedRoot, syscall.MNT_DETACH) })
+		// A service would prefer state that the host has in its default work directory.
+		if err := syscall.Mount("none", "/var/lib", "tmpfs", 0, ""); err != nil {
+			t.Fatal(err)
+		}
+		c := releasedCluster{&secretCluster{t: t, files: releasedRoot, masters: "127.0.0.1:5050"}, release}
+		if c.is(withQuorum) {
+			c.masters += ",127.0.0.1:5060,127.0.0.1:5070"
+		}
+		c.env = []string{"MESOS_CREDENTIAL=ops.credential", "BUILD=2"} // wiki.yaml uses BUILD.
+		test(c)
+	})
 }
 
 var (
@@ -78,9 +129,17 @@ func (c releasedCluster) start(name string, flags ...string) {
 }
 
 func (c releasedCluster) startAll(names ...string) {
-	for _, name := range names {
+	for _, name := range c.recorded(names) {
 		c.start(name)
 	}
+}
+
+// recorded returns the daemons that the release had.
+func (c releasedCluster) recorded(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, err := os.Stat(filepath.Join(releasedRoot, name+".yaml"))
+		return err != nil
+	})
 }
 
 func (c releasedCluster) remove(paths ...string) {
@@ -91,64 +150,77 @@ func (c releasedCluster) remove(paths ...string) {
 	}
 }
 
-// The cluster continues after a power cut.
-func TestReleasedClusterRestarts(t *testing.T) {
-	forEachRelease(t, func(c releasedCluster) {
-		c.startAll(slices.Concat(releasedMasters, releasedServices, []string{"agent"})...)
-		c.check()
-	})
+func (c releasedCluster) restart() {
+	c.startAll(slices.Concat(releasedMasters, releasedServices, []string{"agent"})...)
+	c.checkUnnamedVolume()
+	c.check()
 }
 
-// Without a quorum, each daemon has its state in its own work directory.
-func TestReleasedClusterOnSingleHost(t *testing.T) {
-	forEachRelease(t, func(c releasedCluster) {
-		c.masters = "127.0.0.1:5050"
-		c.remove("agent/masters.cluster")
-		c.start("master-1", "--masters=", "--work_dir="+releasedRoot+"/single/master-1")
+// startSingleHost starts the cluster without a quorum. Each daemon has its state in its own work directory.
+func (c releasedCluster) startSingleHost() {
+	c.masters = "127.0.0.1:5050"
+	c.remove("agent/masters.cluster")
+	c.start("master-1", "--masters=", "--work_dir="+releasedRoot+"/single/master-1")
+	if c.is(withSecrets) {
 		c.await("secret import-key data.key", "")
-		for _, name := range releasedServices {
-			c.start(name, "--master="+c.masters, "--work_dir="+releasedRoot+"/single/"+name)
-		}
-		c.start("agent", "--master="+c.masters)
-		c.check()
-	})
+	}
+	for _, name := range c.recorded(releasedServices) {
+		c.start(name, "--master="+c.masters, "--work_dir="+releasedRoot+"/single/"+name)
+	}
+	c.start("agent", "--master="+c.masters)
+	c.checkUnnamedVolume()
+	c.check()
 }
 
-// The masters have lost their state, but not the pushed images.
-func TestReleasedClusterFromBackup(t *testing.T) {
-	forEachRelease(t, func(c releasedCluster) {
-		for _, master := range releasedMasters {
-			c.remove(master+"/quorum", master+"/grants.json")
-		}
-		c.startAll(releasedMasters...)
+// restoreBackup starts the cluster after the masters have lost their state, but not the pushed images.
+func (c releasedCluster) restoreBackup() {
+	if !c.is(withQuorum) {
+		c.remove("single/master-1")
+		c.run(0, "", "restore cluster.backup --work_dir=single/master-1")
+		c.restart()
+		return
+	}
+	for _, master := range releasedMasters {
+		c.remove(master+"/quorum", master+"/grants.json")
+	}
+	c.startAll(releasedMasters...)
+	restore := "restore cluster.backup --force --credential=service.credential --masters=" + c.masters
+	if c.is(withSecrets) {
 		c.await("secret export-key unused.key", "data key")
-		c.run(0, "", "restore cluster.backup --data_key=data.key --force --credential=service.credential --masters="+c.masters)
-		c.startAll(append(releasedServices, "agent")...)
-		c.check()
-	})
+		restore += " --data_key=data.key"
+	} else {
+		c.await("masters", " leads ")
+	}
+	c.run(0, "", restore)
+	c.startAll(append(releasedServices, "agent")...)
+	c.checkUnnamedVolume()
+	c.check()
 }
 
-// All hosts are lost. Deployers don't wait for the batch queue, which a new cluster lacks.
-func TestReleasedClusterFromKit(t *testing.T) {
-	forEachRelease(t, func(c releasedCluster) {
-		c.remove(append(releasedMasters, "agent")...)
-		c.startAll(append(releasedMasters, "marathon", "chronos", "agent")...)
-		c.await("agents", "active")
-		c.await("app list", "")
-		c.run(0, "", "restore --kit=recovery.kit --credential=service.credential", "/blog/data: ready", "`troupe host add --batch`")
+// restoreKit starts the cluster after the loss of all hosts. Deployers don't wait for the batch queue, which a new cluster lacks.
+func (c releasedCluster) restoreKit() {
+	c.remove(append(releasedMasters, "agent")...)
+	c.startAll(append(releasedMasters, "marathon", "chronos", "agent")...)
+	c.await("agents", "active")
+	c.await("app list", "")
+	c.run(0, "", "restore --kit=recovery.kit --credential=service.credential", "/blog/data: ready", "`troupe host add --batch`")
+	if c.is(withProjects) { // Only the queue itself knows what the jobs of earlier releases use.
 		c.await("secret set shop/new --file=ci.credential --credential=ci.credential", "")
-		c.start("batch-queue")
-		c.check()
-	})
+	}
+	c.start("batch-queue")
+	c.check()
 }
 
-// check expects everything that record.sh has created.
+// checkUnnamedVolume expects the volume that snapshots don't contain.
+func (c releasedCluster) checkUnnamedVolume() {
+	c.awaitOutput("blog/cache", "cat data/rows", "first entry\n")
+}
+
+// check expects everything else that record.sh has created.
 func (c releasedCluster) check() {
 	c.checkHistory()
-	c.awaitShop("3", "second site")
-	c.awaitOutput("blog/web", "echo $BUILD; cat app.conf", "3\nweb file 3\n")
-	c.awaitOutput("blog/db", "echo $PASSWORD; cat data/rows", "current password\nfirst row\n")
-	c.awaitMatch("app list", `(?s)/blog/db +1/1.*/blog/web +2/2.*/shop/web +1/1.*/shop/worker +1/1`)
+	c.awaitWeb("3")
+	c.awaitMatch("app list", `/blog/web +2/2`)
 	eventually(c.t, "the pod runs", func() error {
 		var pod struct{ Status string }
 		err := c.marathon.get("/v2/pods/blog/pair::status", &pod)
@@ -156,12 +228,28 @@ func (c releasedCluster) check() {
 	})
 	c.run(1, "", "app show deleted/app", "does not exist")
 	c.run(1, "", "app show purged/app", "does not exist")
-	c.awaitMatch("job list", `(?s)nightly .*shop_report `)
-	c.await("job list -o json", "second site")
-	c.awaitMatch("batch list", `(?s)finished .*2 succeeded.*waiting +/ +waiting`)
-	c.awaitMatch("access list", `/shop +ann +viewer\n/shop +token:ci +deployer\n$`)
-	c.run(0, "", "access whoami --credential=ci.credential", "token:ci", "deployer")
-	c.run(5, "", "access whoami --credential=revoked.credential", "401 Unauthorized")
+	c.awaitMatch("quota", `eng .*cpus:3`)
+	c.awaitMatch("weights", `eng +2\.5`)
+	if c.is(withQuorum) {
+		c.awaitMatch("job list -o json", `(?s)"nightly".*"successCount": 1,`)
+	}
+	if c.is(withCompose) {
+		c.awaitOutput("wiki/db", "echo $BUILD; cat /data/rows", "1\nfirst page\n")
+	}
+	if c.is(withSecrets) {
+		c.awaitOutput("blog/db", "echo $PASSWORD; cat data/rows", "current password\nfirst row\n")
+		c.awaitMatch("access list", `/shop +ann +viewer\n/shop +token:ci +deployer\n$`)
+		c.run(0, "", "access whoami --credential=ci.credential", "token:ci", "deployer")
+		c.run(5, "", "access whoami --credential=revoked.credential", "401 Unauthorized")
+	}
+	if c.is(withKit) {
+		c.awaitMatch("batch list", `(?s)finished .*2 succeeded.*waiting +/ +waiting`)
+	}
+	if c.is(withProjects) {
+		c.awaitShop("3", "second site")
+		c.awaitMatch("job list", `(?s)nightly .*shop_report `)
+		c.await("job list -o json", "second site")
+	}
 
 	// Marathon has stored a change, so it now reads what the current program has written.
 	c.run(0, "", "app run other --instances=0 --command=true")
@@ -169,6 +257,19 @@ func (c releasedCluster) check() {
 	c.marathon.restart()
 	c.checkHistory()
 	c.checkRollbacks()
+	if c.is(withCompose) {
+		c.applyAgain()
+	}
+}
+
+// applyAgain applies a Compose file that the release has applied. The app keeps its data.
+func (c releasedCluster) applyAgain() {
+	output := c.run(0, "", "apply --compose=wiki.yaml --group=/wiki --volume-size=16")
+	// Only the apps of 9d8de443 have other volumes and networks than new ones.
+	if strings.Contains(output, "keeps its volumes") != (c.release == withCompose) {
+		c.t.Errorf("apply has the wrong notes: %s", output)
+	}
+	c.awaitOutput("wiki/db", "echo $BUILD; cat /data/rows", "2\nfirst page\n")
 }
 
 // checkHistory compares the versions and revisions with the responses of the release.
@@ -185,26 +286,59 @@ func (c releasedCluster) checkHistory() {
 		path := strings.TrimPrefix(request, releasedPorts["marathon"])
 		var got any
 		eventually(c.t, "Marathon responds to "+path, func() error { return c.marathon.get(path, &got) })
-		if !reflect.DeepEqual(got, responses[request]) {
-			c.t.Fatalf("%s:\ngot  %v\nwant %v", path, got, responses[request])
+		want := responses[request]
+		if !hasValues(got, want) || c.is(withExactResponses) && !reflect.DeepEqual(got, want) {
+			c.t.Fatalf("%s:\ngot  %v\nwant %v", path, got, want)
 		}
 	}
 }
 
+// hasValues reports whether a JSON value contains all values of a release's response. Empty lists and objects may be missing.
+func hasValues(got, want any) bool {
+	switch want := want.(type) {
+	case []any:
+		list, _ := got.([]any)
+		return slices.EqualFunc(list, want, hasValues)
+	case map[string]any:
+		object, _ := got.(map[string]any)
+		for key, value := range want {
+			// Marathon's strict clients reject appliedInstances, so it comes only on request.
+			if key != "appliedInstances" && !hasValues(object[key], value) {
+				return false
+			}
+		}
+		return len(want) > 0 || len(object) == 0
+	}
+	return got == want || fmt.Sprint(got) == want // The first builds have quoted the sizes of volumes.
+}
+
 func (c releasedCluster) checkRollbacks() {
-	c.run(0, "", "app rollback --group shop --yes", "restoring revision 2")
-	c.awaitShop("2", "first site")
-	c.await("job list -o json", "first site")
+	if c.is(withRevisions) {
+		c.run(0, "", "app rollback --group shop --yes", "restoring revision 2")
+		c.awaitShop("2", "first site")
+		c.await("job list -o json", "first site")
+	}
 
 	var web struct{ Versions []string }
 	c.marathon.request("GET", "/v2/apps/blog/web/versions", "", http.StatusOK, &web)
 	c.run(0, "", "app rollback blog/web "+slices.Min(web.Versions))
-	c.awaitOutput("blog/web", "echo $BUILD; cat app.conf", "1\nweb file 1\n")
+	c.awaitWeb("1")
 
 	var deleted []string
 	c.marathon.request("GET", "/v2/groups/deleted/versions", "", http.StatusOK, &deleted)
 	c.marathon.request("PUT", "/v2/groups/deleted", fmt.Sprintf(`{"version": %q}`, slices.Min(deleted)), http.StatusOK, nil)
-	c.await("app show deleted/app -o json", "deleted file 1")
+	c.await("app show deleted/app -o json", "deleted-password-1")
+	if c.is(withSecrets) {
+		c.await("app show deleted/app -o json", "deleted file 1")
+	}
+}
+
+// awaitWeb waits until an instance of /blog/web has a build, and its file.
+func (c releasedCluster) awaitWeb(build string) {
+	c.awaitOutput("blog/web", "echo $BUILD", build+"\n")
+	if c.is(withSecrets) {
+		c.awaitOutput("blog/web", "cat app.conf", "web file "+build+"\n")
+	}
 }
 
 // awaitShop waits until both services of the Compose project have a build, a version of their file, and the latest secret.
