@@ -17,8 +17,6 @@ import (
 const (
 	// defaultsFolder has the defaults of the troupe-* services.
 	defaultsFolder = "cmd/package/files/defaults"
-	// refusedByFormer is a flag whose value commit 9d8de443 refuses. It only matters after a failover.
-	refusedByFormer = "agent_reregister_timeout"
 
 	servicePrincipal, serviceSecret = "troupe", "benchmark"
 	// marathonCredential is the environment variable that makes Marathon and the batch queue require a credential.
@@ -95,7 +93,7 @@ func writeDefaults(troupe, name, root string) string {
 // adaptDefaults moves all paths below root, and omits the flags that are not in the help of a former version.
 func adaptDefaults(defaults, help, root string) (adapted string) {
 	for line := range strings.Lines(defaults) {
-		if flag, _, _ := strings.Cut(line, ":"); strings.Contains(help, "  --"+flag+" ") && flag != refusedByFormer {
+		if flag, _, _ := strings.Cut(line, ":"); strings.Contains(help, "  --"+flag+" ") {
 			adapted += strings.Replace(line, ": /", ": "+root+"/", 1)
 		}
 	}
