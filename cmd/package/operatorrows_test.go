@@ -182,11 +182,10 @@ func (m *rowModel) writersOf(volume string) (found []writer) {
 	return found
 }
 
-// serveWriters starts the registry with the image writer, and the client. The image has Debian's link /var/run.
+// serveWriters starts the registry with the image writer, and the client.
 func (s *site) serveWriters(m *rowModel) {
 	s.serveImages(map[string]v1.Image{"writer": imagetest.Image(s.t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(s.t),
-		imagetest.Layer(s.t, imagetest.File("writer", writerScript), imagetest.Link("bin/tar", "busybox"),
-			imagetest.Folder("run"), imagetest.Folder("var"), imagetest.Link("var/run", "../run")))})
+		imagetest.Layer(s.t, imagetest.File("writer", writerScript)))})
 	listener, err := net.Listen("tcp", "10.0.0.254:7000")
 	if err != nil {
 		s.t.Fatal(err)

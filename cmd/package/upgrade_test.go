@@ -20,6 +20,9 @@ const upgrading = "upgrading"
 // releasedCommands is the folder in which the hosts keep the released program.
 const releasedCommands = "/opt/released"
 
+// publishedPorts selects the notices about ports that the test leaves open despite the firewall.
+const publishedPorts = `(.kind == "firewall_bypassed")`
+
 // Three hosts of the previous release are upgraded by the steps of docs/operations/upgrading.md, while the application of TestApplication
 // serves requests. No request fails, no task restarts, private ports stay closed, and the commands of both versions work in between.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -72,9 +75,11 @@ func newUpgradedApplication(t *testing.T) *upgradedApplication {
 	released := releasedPackage(t) // The site's network has no module proxy.
 	a := &upgradedApplication{application: &application{site: newSite(t), image: "shop:1"}}
 	a.current, a.deb = a.deb, released
+	a.expectedProblems = publishedPorts
 	a.prepare = func(h *host) {
 		a.acme.RenewAfter(0) // A renewal would fail while the first host reboots.
 		h.MustRun(`install -D "$(command -v troupe)" ` + releasedCommands + "/troupe")
+		h.startFirewall()
 	}
 	images := applicationImages(t)
 	images["busybox"] = busyboxImage(t)
@@ -150,7 +155,7 @@ func (a *upgradedApplication) duringFailedUpdate(upgrade func()) {
 	a.first.MustRun(apply("good"))
 	before := a.first.MustRun(processes)
 	a.first.refused(apply("bad"), 6, "steady")
-	a.expectedProblems = `(tostring | contains("steady"))`
+	a.expectedProblems = publishedPorts + ` or (tostring | contains("steady"))`
 	upgrade()
 	if after := a.first.MustRun(processes); after != before {
 		a.t.Errorf("the working instances were the processes %s, and are %s", before, after)
@@ -159,7 +164,7 @@ func (a *upgradedApplication) duringFailedUpdate(upgrade func()) {
 	a.first.MustRun("kill " + stopped)
 	a.first.Await("[ $(" + processes + " | grep -cvx " + stopped + ") = 2 ]")
 	a.first.MustRun(apply("corrected") + " && troupe app delete steady")
-	a.expectedProblems = ""
+	a.expectedProblems = publishedPorts
 }
 
 // everydayCommands takes an app, a secret and a job from their creation to their removal. It ends at the first wrong result.

@@ -18,6 +18,13 @@ type watchedPorts struct {
 	stopProbing func()
 }
 
+// startFirewall admits machines outside the cluster only to the balancer. Agents close private ports only on hosts with a firewall.
+func (h *host) startFirewall() {
+	h.RunInNetwork("nft add table inet wall ; add chain inet wall input { type filter hook input priority 0 ; policy drop ; } ; " +
+		"add rule inet wall input iif lo accept ; add rule inet wall input ct state established,related accept ; " +
+		"add rule inet wall input ip saddr != 10.0.0.254 accept ; add rule inet wall input tcp dport { 80, 443 } accept")
+}
+
 func (s *site) watchPorts() *watchedPorts {
 	w := &watchedPorts{site: s}
 	w.public = w.runConfined("/public/web", servePort, false)
