@@ -16,6 +16,9 @@ var compiledAtStart = regexp.MustCompile(`(?m)^(?:var |\t)(\w+) *= regexp\.MustC
 func TestRegularExpressionsAreCompiledOnUse(t *testing.T) {
 	for _, folder := range []string{"actors", "cluster", "cmd", "isolation", "messages"} {
 		err := filepath.WalkDir(filepath.Join("../..", folder), func(path string, entry fs.DirEntry, err error) error {
+			if filepath.Base(path) == "testdata" {
+				return fs.SkipDir
+			}
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/examples/") {
 				return err
 			}

@@ -12,9 +12,6 @@ import (
 	"strings"
 )
 
-// everything selects all tests.
-var everything = regexp.MustCompile("")
-
 // repositoryTests is the package whose tests read all files of the repository.
 const repositoryTests = "cmd/lint"
 
@@ -52,7 +49,7 @@ func (m *module) testsDependOn(folder string, files []string) bool {
 	if folder == repositoryTests || slices.Contains(files, "go.mod") {
 		return true
 	}
-	mentioned := m.mentions(folder, everything)
+	mentioned := m.mentions(folder, regexp.MustCompile(""))
 	imported := m.dependencies(folder, mentioned.commands)
 	return slices.ContainsFunc(files, func(file string) bool {
 		if m.owner(file) == folder || mentioned.includes(file) {

@@ -16,7 +16,7 @@ func (m *module) inputs(command []string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	selected := everything
+	selected := regexp.MustCompile("")
 	if i := slices.Index(command[:len(command)-1], "-run"); i >= 0 {
 		tests, _, _ := strings.Cut(command[i+1], "/")
 		if selected, err = regexp.Compile(tests); err != nil {

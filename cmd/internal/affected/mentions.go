@@ -28,13 +28,9 @@ type declaration struct {
 // or "*/*.md".
 const manual = "docs"
 
-var (
-	testName = regexp.MustCompile(`^(Test|Example|Fuzz)`)
-	pathLike = regexp.MustCompile(`^[\w./*-]*\w[\w./*-]*$`)
-)
-
 // mentions follows identifiers from the selected tests. It compares only their names, so it may find too much.
 func (m *module) mentions(folder string, selected *regexp.Regexp) mentions {
+	testName, pathLike := regexp.MustCompile(`^(Test|Example|Fuzz)`), regexp.MustCompile(`^[\w./*-]*\w[\w./*-]*$`)
 	declared := m.declarations(folder)
 	queue := []string{"TestMain", "init", "_"}
 	for name := range declared {
