@@ -34,7 +34,8 @@ func run(pass *analysis.Pass) (any, error) {
 		Exempt: []string{
 			"messages/durable/",
 			// Tools for development.
-			"cluster/zookeeper/zkserver/", "cmd/chaos/", "cmd/e2e/", "cmd/examples/", "cmd/internal/promise/", "cmd/package/", "messages/generate/",
+			"cluster/zookeeper/zkserver/", "cmd/chaos/", "cmd/e2e/", "cmd/examples/", "cmd/internal/promise/", "cmd/lint/", "cmd/package/",
+			"messages/generate/",
 		},
 		Violation: "makes a change that a power cut can undo: use messages/durable; if the file may be lost",
 		Stale:     "writes no file by itself any more",
