@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 )
 
 const (

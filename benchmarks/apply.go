@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 // measureApply shows whether the time for an app depends on the number of other apps.
@@ -25,7 +25,7 @@ func measureApply(ctx context.Context, e *environment) []report.Measurement {
 }
 
 func (e *environment) timeApply(ctx context.Context, apps int) time.Duration {
-	c := e.simulate(ctx, pretend.Fleet{Agents: taskAgents / 10, Lasting: true})
+	c := e.simulate(ctx, loadgen.Fleet{Agents: taskAgents / 10, Lasting: true})
 	defer c.stop()
 	m := e.startMarathon(ctx, c.master, "--work_dir="+e.folder("marathon"))
 	defer m.stop()

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 // trustQueue lets a master forward requests to the queue.
@@ -62,7 +62,7 @@ func measureBatch(ctx context.Context, e *environment) []report.Measurement {
 }
 
 func (e *environment) measureLargeArray(ctx context.Context) []report.Measurement {
-	c := e.simulate(ctx, pretend.Fleet{Agents: taskAgents}, trustQueue)
+	c := e.simulate(ctx, loadgen.Fleet{Agents: taskAgents}, trustQueue)
 	defer c.stop()
 	q := e.startQueue(ctx, c.master)
 	defer q.stop()

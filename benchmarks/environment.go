@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -109,7 +109,7 @@ const garbagePercent = 400
 
 // join starts simulated agents in their own process. It returns when the master has admitted all of them, and how long
 // this took.
-func join(ctx context.Context, master *daemon, fleet pretend.Fleet) (agents *companion, took time.Duration) {
+func join(ctx context.Context, master *daemon, fleet loadgen.Fleet) (agents *companion, took time.Duration) {
 	fleet.Master = master.address
 	agents = playFleet.start(ctx, fleet)
 	check(agents.hear(&took))
@@ -117,7 +117,7 @@ func join(ctx context.Context, master *daemon, fleet pretend.Fleet) (agents *com
 	return agents, took
 }
 
-var playFleet = newRole("fleet", func(ctx context.Context, fleet pretend.Fleet) {
+var playFleet = newRole("fleet", func(ctx context.Context, fleet loadgen.Fleet) {
 	debug.SetGCPercent(garbagePercent)
 	tell(must(fleet.Join(ctx)))
 	awaitEnd()

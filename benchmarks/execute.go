@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	"github.com/troupe-project/troupe/cluster/loopback"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zkserver"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
@@ -54,14 +54,14 @@ func (e *environment) measureKills(ctx context.Context, election string, goal fl
 		defer master.stop()
 		masters[master.address] = master
 	}
-	fleet := pretend.Fleet{Master: url, Agents: taskAgents, Running: 10, Frameworks: 100}
+	fleet := loadgen.Fleet{Master: url, Agents: taskAgents, Running: 10, Frameworks: 100}
 	raiseFileLimit(uint64(4*fleet.Agents + otherFiles))
 	leader := awaitLeader(ctx, masters)
 	agents := playFleet.start(ctx, fleet)
 	defer agents.stop()
 	check(agents.hear(new(time.Duration)))
 	o := observer{offered: make(chan time.Time, 1000)}
-	go pretend.Framework{Name: "observer", Master: url}.Run(ctx, &o)
+	go loadgen.Framework{Name: "observer", Master: url}.Run(ctx, &o)
 	o.await(ctx, time.Time{})
 
 	var offered, complete report.Sample
@@ -146,7 +146,7 @@ func (o *observer) await(ctx context.Context, after time.Time) time.Time {
 
 // measureReregister restarts a master. All agents then connect at once and report their tasks.
 func measureReregister(ctx context.Context, e *environment) []report.Measurement {
-	fleet := pretend.Fleet{Agents: e.agents, Running: e.tasks / e.agents, Frameworks: 100}
+	fleet := loadgen.Fleet{Agents: e.agents, Running: e.tasks / e.agents, Frameworks: 100}
 	c := e.simulate(ctx, fleet)
 	defer c.stop()
 	before := cpuTime(c.agents.pid())

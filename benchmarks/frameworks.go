@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/benchmarks/report"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 // frameworks run in their own process. They decline all offers, or launch tasks.
@@ -65,12 +65,12 @@ func (f frameworks) run(ctx context.Context) (performance, error) {
 	var running sync.WaitGroup
 	var done atomic.Int64
 	for i := range f.Count {
-		var scheduler framework.Scheduler = pretend.Decliner{Received: &done}
+		var scheduler framework.Scheduler = loadgen.Decliner{Received: &done}
 		if f.Launch > 0 {
 			scheduler = &launcher{name: fmt.Sprintf("task-%d", i), finished: &done, free: f.Launch}
 		}
 		running.Go(func() {
-			one := pretend.Framework{Name: fmt.Sprintf("framework-%d", i), Master: f.Master, Via: f.Via}
+			one := loadgen.Framework{Name: fmt.Sprintf("framework-%d", i), Master: f.Master, Via: f.Via}
 			if err := one.Run(ctx, scheduler); ctx.Err() == nil {
 				cancel(fmt.Errorf("framework %d: %w", i, err))
 			}
@@ -113,7 +113,7 @@ type cluster struct {
 	agents *companion
 }
 
-func (e *environment) simulate(ctx context.Context, fleet pretend.Fleet, masterFlags ...string) *cluster {
+func (e *environment) simulate(ctx context.Context, fleet loadgen.Fleet, masterFlags ...string) *cluster {
 	raiseFileLimit(uint64(fleet.Files() + 4*otherFiles))
 	master := e.startMaster(ctx, masterFlags...)
 	agents, _ := join(ctx, master, fleet)
@@ -128,12 +128,12 @@ func (c *cluster) stop() {
 // measureOffers measures frameworks that decline all offers of 5,000 agents every 5 ms.
 func measureOffers(ctx context.Context, e *environment) (measured []report.Measurement) {
 	for _, recording := range []bool{false, true} {
-		flags, suffix := []string{"--allocation_interval=" + pretend.AllocationInterval.String()}, ""
+		flags, suffix := []string{"--allocation_interval=" + loadgen.AllocationInterval.String()}, ""
 		protocols := []struct{ name, via string }{{"native protocol", "native"}, {"HTTP with protobuf", "protobuf"}, {"HTTP with JSON", "json"}}
 		if recording {
 			flags, suffix, protocols = append(flags, "--trace="+filepath.Join(e.dir, "recording")), ", master with `--trace`", protocols[:1]
 		}
-		c := e.simulate(ctx, pretend.Fleet{Agents: 5000, Complete: true}, flags...)
+		c := e.simulate(ctx, loadgen.Fleet{Agents: 5000, Complete: true}, flags...)
 		for _, protocol := range protocols {
 			p, note := frameworks{Via: protocol.via, Count: 4, During: e.lasting(10 * time.Second)}.measure(ctx, c, "offer")
 			m := report.Best("offers received, "+protocol.name+suffix, "offers/s", p.Rates)

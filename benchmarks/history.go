@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	"github.com/troupe-project/troupe/cluster/loopback"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 const (
@@ -33,7 +33,7 @@ func measureHistory(ctx context.Context, e *environment) []report.Measurement {
 	}))
 	defer master.stop()
 	awaitLeader(ctx, map[string]*daemon{master.address: master})
-	agents, _ := join(ctx, master, pretend.Fleet{Agents: 3, Complete: true, TaskDuration: new(time.Hour)})
+	agents, _ := join(ctx, master, loadgen.Fleet{Agents: 3, Complete: true, TaskDuration: new(time.Hour)})
 	defer agents.stop()
 	// The masters store the state if Marathon has a list of them, and its default work directory is empty.
 	if _, err := os.Stat(rootStateDir); err == nil && os.Getuid() == 0 {

@@ -21,7 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/loopback"
 )

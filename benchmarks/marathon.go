@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zkserver"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 const (
@@ -39,7 +39,7 @@ func measureMarathon(ctx context.Context, e *environment) []report.Measurement {
 }
 
 func (e *environment) measureManyApps(ctx context.Context) []report.Measurement {
-	c := e.simulate(ctx, pretend.Fleet{Agents: taskAgents, Lasting: true}, "--allocation_interval=20ms")
+	c := e.simulate(ctx, loadgen.Fleet{Agents: taskAgents, Lasting: true}, "--allocation_interval=20ms")
 	defer c.stop()
 	m := e.startMarathon(ctx, c.master, "--work_dir="+e.folder("marathon"))
 	defer m.stop()

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	"github.com/troupe-project/troupe/cluster/loopback"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 )
 
 // peersOptions make the benchmark peers shorter.

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 )
 
 func TestDefaultsAreAdaptedToTheMachineAndTheVersion(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 const (
@@ -57,7 +57,7 @@ func measurePlatform(ctx context.Context, e *environment) (measured []report.Mea
 
 // runPlatform returns the costs while the platform is idle, and during a rollout.
 func (e *environment) runPlatform(ctx context.Context, agents int) [2]cost {
-	hosts := pretend.Fleet{Agents: agents, Complete: true, Credential: &access.Credential{Principal: servicePrincipal, Secret: serviceSecret}}
+	hosts := loadgen.Fleet{Agents: agents, Complete: true, Credential: &access.Credential{Principal: servicePrincipal, Secret: serviceSecret}}
 	raiseFileLimit(uint64(hosts.Files() + 4*otherFiles))
 	root := e.folder("platform")
 	credential := writeCredentials(root)

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 // reading is longer than the period of master/event_queue_longest_wait_ms, which is 20 seconds.
@@ -28,7 +28,7 @@ type stateReaders struct {
 
 func measureState(ctx context.Context, e *environment) []report.Measurement {
 	each := e.tasks / e.agents
-	c := e.simulate(ctx, pretend.Fleet{Agents: e.agents, Running: each, Completed: each, Frameworks: max(1, e.tasks/1000)})
+	c := e.simulate(ctx, loadgen.Fleet{Agents: e.agents, Running: each, Completed: each, Frameworks: max(1, e.tasks/1000)})
 	defer c.stop()
 	measured := []report.Measurement{
 		{Name: fmt.Sprintf("master with %d agents, %d running and %[2]d completed tasks, RSS", e.agents, each*e.agents), Unit: "MB", Value: rss(c.master.pid())},

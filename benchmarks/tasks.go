@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/benchmarks/report"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -24,7 +24,7 @@ func measureTasks(ctx context.Context, e *environment) (measured []report.Measur
 		{"tasks from offer to acknowledged `TASK_FINISHED`, updates synced to disk", filepath.Join(e.dir, "updates")},
 		{"the same, updates in memory", ""},
 	} {
-		c := e.simulate(ctx, pretend.Fleet{Agents: taskAgents, WorkDir: row.workDir}, "--allocation_interval=20ms")
+		c := e.simulate(ctx, loadgen.Fleet{Agents: taskAgents, WorkDir: row.workDir}, "--allocation_interval=20ms")
 		p, note := frameworks{Count: 4, Launch: 5000, During: e.lasting(time.Minute)}.measure(ctx, c, "task")
 		c.stop()
 		m := report.Median(row.name, "tasks/s", p.Rates)

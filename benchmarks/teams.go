@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 const appsPerTeam = 10
@@ -28,7 +28,7 @@ func (levels withLevels) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // measureTeams compares the lists of apps for limited users with that for an administrator.
 func measureTeams(ctx context.Context, e *environment) []report.Measurement {
-	c := e.simulate(ctx, pretend.Fleet{Agents: 1})
+	c := e.simulate(ctx, loadgen.Fleet{Agents: 1})
 	defer c.stop()
 	m := e.startMarathon(ctx, c.master, "--work_dir="+e.folder("marathon"))
 	defer m.stop()

@@ -6,9 +6,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/benchmarks/internal/report"
 	"github.com/troupe-project/troupe/cluster/webui/chromium"
-	"github.com/troupe-project/troupe/cmd/pretend"
+	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
 // opened is how often a page is opened after a warm-up.
@@ -23,7 +23,7 @@ const awaitText = `new Promise((done) => {
 // measureWebUI opens the first page of a cluster in a browser without a cache, as a new user does.
 func measureWebUI(ctx context.Context, e *environment) []report.Measurement {
 	const agents, tasks = 1000, 10
-	c := e.simulate(ctx, pretend.Fleet{Agents: agents, Running: tasks, Frameworks: 10})
+	c := e.simulate(ctx, loadgen.Fleet{Agents: agents, Running: tasks, Frameworks: 10})
 	defer c.stop()
 	page := must(chromium.Open(e.folder("chromium"), os.Stderr))
 	defer page.Close()

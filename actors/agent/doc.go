@@ -1,6 +1,5 @@
 // Package agent contains the actor that runs tasks on a host. It registers with the master, starts executors for
-// assigned tasks, forwards their status updates to the master, and recovers everything after a restart. It is not meant
-// for use outside Troupe.
+// assigned tasks, forwards their status updates to the master, and recovers everything after a restart.
 //
 // States of a task:
 //

@@ -1,5 +1,4 @@
-// Package alerter contains the actor of a leading master that decides who is notified of which problem, and when. It is
-// not meant for use outside Troupe.
+// Package alerter contains the actor of a leading master that decides who is notified of which problem, and when.
 //
 // Every few seconds, the alerter gets the list of `troupe trouble` from its adapter, and follows each problem from its
 // start to its end (problems.go). It marks a problem as due for each receiver that has to learn of it (rules.go), and

@@ -1,6 +1,5 @@
 // Package allocator contains the actor that decides which resources are offered to which framework. It implements
-// hierarchical dominant resource fairness (DRF) over trees of roles with weights and quotas. It is not meant for use
-// outside Troupe.
+// hierarchical dominant resource fairness (DRF) over trees of roles with weights and quotas.
 //
 // # Model
 //

@@ -1,5 +1,5 @@
 // Package executor contains the two built-in executors. They are actors in the agent's node, and run tasks in
-// containers. It is not meant for use outside Troupe.
+// containers.
 //
 //   - The command executor runs one task in its own container, and exits with it.
 //   - The default executor runs task groups (pods). Its container has no process, and each task runs in a nested

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/executor/report"
+	"github.com/troupe-project/troupe/actors/executor/internal/report"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
 	"github.com/troupe-project/troupe/messages/termination"

@@ -229,7 +229,7 @@ func (s *Session) SendMessage(agent *mesos.AgentID, executor *mesos.ExecutorID, 
 }
 
 // JoinNetwork asks the master which agents accept tasks on the network "troupe". The scheduler receives the response,
-// wire.NetworkJoined. It is not meant for use outside Troupe.
+// wire.NetworkJoined.
 func (s *Session) JoinNetwork(request *wire.JoinNetwork) {
 	if f := s.framework; f.link.subscribed {
 		request.FrameworkId = f.info.GetId().GetValue()
@@ -238,7 +238,7 @@ func (s *Session) JoinNetwork(request *wire.JoinNetwork) {
 }
 
 // SyncVolumes exchanges the state of named volumes with the master. The scheduler receives the response,
-// wire.VolumesSynced. It is not meant for use outside Troupe.
+// wire.VolumesSynced.
 func (s *Session) SyncVolumes(request *wire.SyncVolumes) {
 	if f := s.framework; f.link.subscribed {
 		request.FrameworkId = f.info.GetId().GetValue()

@@ -9,7 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/watches"
+	"github.com/troupe-project/troupe/actors/internal/watches"
 	"github.com/troupe-project/troupe/messages/local"
 )
 

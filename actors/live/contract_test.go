@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/contract"
+	"github.com/troupe-project/troupe/actors/internal/contract"
 	"github.com/troupe-project/troupe/actors/live"
 )
 

@@ -1,4 +1,4 @@
-// Package live runs actors in production, with protoactor's actor package. It is not meant for use outside Troupe.
+// Package live runs actors in production, with protoactor's actor package.
 //
 // protoactor provides the process registry, the tree of parents and children, and the order in which a subtree stops or
 // restarts. Each actor has a shell, which converts protoactor's calls to Receive and implements the actor's Context.

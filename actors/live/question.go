@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/watches"
+	"github.com/troupe-project/troupe/actors/internal/watches"
 	"github.com/troupe-project/troupe/messages/local"
 )
 

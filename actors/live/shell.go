@@ -11,8 +11,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/panics"
-	"github.com/troupe-project/troupe/actors/watches"
+	"github.com/troupe-project/troupe/actors/internal/panics"
+	"github.com/troupe-project/troupe/actors/internal/watches"
 	"github.com/troupe-project/troupe/messages/local"
 )
 

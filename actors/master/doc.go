@@ -1,6 +1,5 @@
 // Package master contains the actor that manages the cluster: its agents, frameworks, offers and tasks. It creates
 // offers from the allocator's allocations, launches tasks on accepted offers, and forwards the tasks' status updates.
-// It is not meant for use outside Troupe.
 //
 //	agents         RegisterAgent, ReregisterAgent, PongAgent, ForwardStatusUpdate, …   (messages/wire)
 //	frameworks     mesos.v1.scheduler.Call, from actors or through the HTTP gateway    (call.go)

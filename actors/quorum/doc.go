@@ -1,5 +1,4 @@
 // Package quorum implements the actor with which masters elect a leader and replicate the registry without ZooKeeper.
-// It is not meant for use outside Troupe.
 //
 // Each master runs one such actor for the lifetime of its process. The actors replicate a log with go.etcd.io/raft. An
 // entry is committed once more than half of the members have it on disk. Then all members apply it, in the same order,

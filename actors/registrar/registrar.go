@@ -1,5 +1,5 @@
 // Package registrar contains the actor that manages the durable state of the master: admitted, unreachable and gone
-// agents, subscribed frameworks, and settings of operators. It is not meant for use outside Troupe.
+// agents, subscribed frameworks, and settings of operators.
 //
 // Guarantees:
 //   - The response to an operation is sent after its change is durable, in the order of the operations.

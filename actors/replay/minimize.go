@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/panics"
+	"github.com/troupe-project/troupe/actors/internal/panics"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
 )
 

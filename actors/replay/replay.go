@@ -1,5 +1,4 @@
-// Package replay repeats recordings with actors and compares their effects with the recorded ones. It is not meant for
-// use outside Troupe.
+// Package replay repeats recordings with actors and compares their effects with the recorded ones.
 //
 // Run replays every actor of a recording whose kind it knows. It constructs each life as recorded, or from an image if
 // the recording begins in the middle of the life. The actor receives the same messages at the same times. The content

@@ -1,5 +1,5 @@
 // Package router contains the actor that decides how one host routes the network "troupe". It turns the table and the
-// results of probes into the wanted state of the kernel, and resolves names. It is not meant for use outside Troupe.
+// results of probes into the wanted state of the kernel, and resolves names.
 //
 // In production, the actor runs in the router process (isolation/network/router), so it also works while the agent is
 // down. messages/local/network.proto and kernel.proto describe its messages.

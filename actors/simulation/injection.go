@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/panics"
+	"github.com/troupe-project/troupe/actors/internal/panics"
 )
 
 // injection is a panic that hasn't occurred yet.

@@ -4,8 +4,8 @@ import (
 	"runtime/debug"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/panics"
-	"github.com/troupe-project/troupe/actors/watches"
+	"github.com/troupe-project/troupe/actors/internal/panics"
+	"github.com/troupe-project/troupe/actors/internal/watches"
 	"github.com/troupe-project/troupe/messages/local"
 )
 

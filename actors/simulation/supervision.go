@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/panics"
-	"github.com/troupe-project/troupe/actors/watches"
+	"github.com/troupe-project/troupe/actors/internal/panics"
+	"github.com/troupe-project/troupe/actors/internal/watches"
 	"github.com/troupe-project/troupe/messages/local"
 )
 

@@ -1,5 +1,5 @@
 // Package snapshotter contains the actor of a leading master that decides when volumes and the masters' state are saved, and
-// which snapshots are removed. It is not meant for use outside Troupe.
+// which snapshots are removed.
 //
 // The repository is the truth. The snapshotter reads its snapshots at the start of a term, and compares them with the schedules
 // (plan.go). The registry contains only the settings, and the times of the last prune and check (storage.go). Work waits in one

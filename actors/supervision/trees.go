@@ -1,5 +1,5 @@
 // Package supervision declares the supervision trees of masters and agents, and contains the supervisor of a term. Production,
-// simulations and replays all register their kinds from here. It is not meant for use outside Troupe.
+// simulations and replays all register their kinds from here.
 //
 //	for kind, spec := range supervision.Master() {
 //		node.Register(kind, spec)

@@ -21,7 +21,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/xdg-go/scram"
 
-	"github.com/troupe-project/troupe/cluster/reload"
+	"github.com/troupe-project/troupe/cluster/internal/reload"
 	"github.com/troupe-project/troupe/messages/text"
 )
 

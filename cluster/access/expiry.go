@@ -27,8 +27,7 @@ func expiryOf(principal string, token *local.AccessToken) expiredError {
 		strings.TrimPrefix(principal, tokenPrefix), time.Unix(token.Expires, 0).UTC().Format("2006-01-02 15:04 MST")))
 }
 
-// RefuseExpired sends status 401 with the reason, and returns true, if the client has sent an expired token. It is not meant for use
-// outside Troupe.
+// RefuseExpired sends status 401 with the reason, and returns true, if the client has sent an expired token.
 func (p Principal) RefuseExpired(w http.ResponseWriter) bool {
 	if p.expired != "" {
 		setCode(w, calls.CodeTokenExpired)

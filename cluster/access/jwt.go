@@ -12,7 +12,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/rs/zerolog"
 
-	"github.com/troupe-project/troupe/cluster/reload"
+	"github.com/troupe-project/troupe/cluster/internal/reload"
 )
 
 // Tokens creates and verifies JSON web tokens, signed with a shared key (HS256).

@@ -72,8 +72,7 @@ func (g *Grants) lacksGrants(table *grantTable) bool {
 	return table != nil && !table.enforced && g.expectsGrants()
 }
 
-// AreLost reports whether this master leads, and refuses all users because its registry has lost the grants. It is not meant for use
-// outside Troupe.
+// AreLost reports whether this master leads, and refuses all users because its registry has lost the grants.
 func (g *Grants) AreLost(ctx context.Context) bool {
 	if !g.IsEnforced() {
 		return false

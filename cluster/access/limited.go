@@ -14,7 +14,7 @@ import (
 
 // A credential without an entry in the registry has all permissions, and the restore of an older backup removes entries. Each master
 // therefore records the limited credentials on its own disk. The set only grows: standbys exchange it with the leader, which
-// returns the missing entries to the registry, without grants. The names in this file are not meant for use outside Troupe.
+// returns the missing entries to the registry, without grants.
 
 // LimitedPath is the endpoint at which standbys exchange the limited credentials with the leader.
 const LimitedPath = "/access/limited"

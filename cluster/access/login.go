@@ -12,7 +12,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/troupe-project/troupe/cluster/expiring"
+	"github.com/troupe-project/troupe/cluster/internal/expiring"
 )
 
 const (

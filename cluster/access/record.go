@@ -12,7 +12,7 @@ const RecordFile = "grants.json"
 
 const recordFormat = 1
 
-// Record is what a master knows about the grants apart from the registry. It is not meant for use outside Troupe.
+// Record is what a master knows about the grants apart from the registry.
 type Record struct {
 	Format int `json:"format"`
 	// Enforced means that the cluster has had a grant.

@@ -9,7 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/reload"
+	"github.com/troupe-project/troupe/cluster/internal/reload"
 )
 
 // TestReloadKeys changes the key for tokens and an agent's credential while they are in use. An invalid file

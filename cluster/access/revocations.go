@@ -17,8 +17,7 @@ import (
 )
 
 // The restore of an older backup returns revoked tokens and grants to the registry. Each master therefore records revocations on its own
-// disk, and standbys exchange them with the leader. A leader applies them to the registry before it uses any entry. The names in this file
-// are not meant for use outside Troupe.
+// disk, and standbys exchange them with the leader. A leader applies them to the registry before it uses any entry.
 
 // RevocationsPath is the endpoint at which each master returns its revocations, and accepts those of other masters.
 const RevocationsPath = "/revocations"

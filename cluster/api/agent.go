@@ -11,8 +11,8 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/executor"
 	"github.com/troupe-project/troupe/cluster/api/files"
+	"github.com/troupe-project/troupe/cluster/api/internal/executor"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/volumearchive"
 	"github.com/troupe-project/troupe/cluster/api/metrics"

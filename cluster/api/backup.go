@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -34,16 +34,16 @@ func (m *Master) backup(w http.ResponseWriter, r *http.Request) {
 }
 
 // copyState returns the masters' whole state. It asks the registrar, because the view contains only a part.
-func (m *Master) copyState(ctx context.Context) (registry.Backup, error) {
+func (m *Master) copyState(ctx context.Context) (statestore.Backup, error) {
 	copied, err := askRegistrar[*local.RegistryCopied](ctx, m, &local.CopyRegistry{})
 	if err != nil {
-		return registry.Backup{}, err
+		return statestore.Backup{}, err
 	}
 	frameworks, err := m.frameworkData(ctx)
 	if err != nil {
-		return registry.Backup{}, fmt.Errorf("failed to read the stored data of frameworks: %w", err)
+		return statestore.Backup{}, fmt.Errorf("failed to read the stored data of frameworks: %w", err)
 	}
-	return registry.Backup{Entries: copied.GetEntries(), Frameworks: frameworks, Header: &local.BackupHeader{
+	return statestore.Backup{Entries: copied.GetEntries(), Frameworks: frameworks, Header: &local.BackupHeader{
 		Build: m.config.Build.Version + " " + m.config.Build.GitSHA, Node: m.config.Actor.Address, MadeNanos: m.config.Now().UnixNano(),
 	}}, nil
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/apitest"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -47,7 +47,7 @@ func TestBackupOverSlowConnection(t *testing.T) {
 		m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: leading()})
 		client := &distant{ResponseRecorder: httptest.NewRecorder()}
 		m.ServeHTTP(client, httptest.NewRequest(http.MethodGet, "/registry/backup", nil))
-		if backup, err := registry.ReadBackup(client.Body); err != nil || len(backup.Entries) != 1 {
+		if backup, err := statestore.ReadBackup(client.Body); err != nil || len(backup.Entries) != 1 {
 			t.Errorf("%d: %d entries, %v", client.Code, len(backup.Entries), err)
 		}
 	})

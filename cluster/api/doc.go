@@ -1,5 +1,4 @@
-// Package api contains the HTTP handlers of masters and agents, which are compatible with Mesos. It is not meant for
-// use outside Troupe.
+// Package api contains the HTTP handlers of masters and agents, which are compatible with Mesos.
 //
 // Calls of schedulers, executors and operators are sent to the actor as messages. Each open event stream is an adapter.
 // Reads are served from a view, which the actor updates, and don't involve the actor:

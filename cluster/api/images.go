@@ -146,7 +146,7 @@ func (m *Master) supportsContent() bool {
 	return !slices.ContainsFunc(m.view.Agents(nil), (*view.Agent).IsMesos)
 }
 
-// ImageLeadership implements imagestore.Config.Leadership. It is not meant for use outside Troupe.
+// ImageLeadership implements imagestore.Config.Leadership.
 func (m *Master) ImageLeadership(ctx context.Context) *imagestore.Leadership {
 	if !m.view.Leads() || !m.view.Self().GetRecovered() {
 		return nil

@@ -12,16 +12,16 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/files"
+	"github.com/troupe-project/troupe/cluster/api/internal/scheduler"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/operator"
-	"github.com/troupe-project/troupe/cluster/api/scheduler"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cluster/imagestore"
-	"github.com/troupe-project/troupe/cluster/provider"
+	"github.com/troupe-project/troupe/cluster/openid"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/egress"
@@ -100,7 +100,7 @@ type MasterConfig struct {
 	// ToAgents contains the settings for requests to agents.
 	ToAgents ToAgents
 	// Provider authenticates users; nil: there are only credentials.
-	Provider *provider.Provider
+	Provider *openid.Provider
 	// ServicePrincipals are the principals of frameworks whose APIs are available below /services.
 	ServicePrincipals []string
 	// Network means that the master has a range for the network "troupe".

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/explainapi"
@@ -16,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/snapshotapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/internal/workloads"
+	"github.com/troupe-project/troupe/cluster/explain"
 	"github.com/troupe-project/troupe/cluster/imagestore"
 )
 
@@ -75,10 +75,10 @@ func (m *Master) connectParts() {
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}
 }
 
-// ServiceKind returns the kind of the service with a name, which may not have subscribed yet. It is not meant for use outside Troupe.
+// ServiceKind returns the kind of the service with a name, which may not have subscribed yet.
 func (m *Master) ServiceKind(name string) string { return m.services.KindByName(name) }
 
-// ImageUsers returns the users of pushed images. It is not meant for use outside Troupe.
+// ImageUsers returns the users of pushed images.
 func (m *Master) ImageUsers() imagestore.Users { return m.workloads }
 
 // AlertSender returns the adapter of the alerter.

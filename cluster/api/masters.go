@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/quorum"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -76,7 +76,7 @@ func (m *Master) restoreQuorum(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	web.Long(w, r) // A large backup can take longer than other requests.
-	backup, err := registry.ReadBackup(http.MaxBytesReader(w, r.Body, largestBackup))
+	backup, err := statestore.ReadBackup(http.MaxBytesReader(w, r.Body, largestBackup))
 	if err == nil && m.config.CheckRegistry != nil {
 		err = m.config.CheckRegistry(backup.Entries)
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
+	"github.com/troupe-project/troupe/cluster/internal/lookup"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 

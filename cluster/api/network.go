@@ -8,11 +8,11 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
-	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/explain"
+	"github.com/troupe-project/troupe/cluster/internal/lookup"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"

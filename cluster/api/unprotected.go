@@ -11,10 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
-	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/internal/lookup"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )

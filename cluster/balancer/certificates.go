@@ -1,130 +1,148 @@
 package balancer
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
+	"net/url"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/bluegreen"
-	"github.com/troupe-project/troupe/messages/durable"
+	"golang.org/x/sync/errgroup"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// reloadInterval is the interval at which certificates are read.
-const reloadInterval = 5 * time.Second
-
-// certificateFile returns the path from which HAProxy reads a certificate. It is a copy of the last valid version,
-// because HAProxy would otherwise reject every new configuration while the original file is invalid.
-func (o *Options) certificateFile(source string) string {
-	if o.File == "" {
-		return source
-	}
-	return filepath.Join(o.File.certificates(), fmt.Sprintf("%.100s-%.8x.pem", bluegreen.Name(filepath.Base(source)), sha256.Sum256([]byte(source))))
+// certificate is the certificate of a domain with its key.
+type certificate struct {
+	pair   tls.Certificate
+	pem    []byte
+	digest string
 }
 
-// listed returns the certificate files that the operator specified. Directories are replaced by their contents.
-func listed(named []string) (files []string, err error) {
-	for _, path := range named {
-		entries, isNoFolder := os.ReadDir(path)
-		if isNoFolder != nil {
-			files = append(files, path) // Reading the file later returns the error.
-			continue
-		}
-		for _, entry := range entries {
-			// The directory can also contain keys and files that HAProxy sends with the certificates.
-			if extension := filepath.Ext(entry.Name()); !strings.HasPrefix(entry.Name(), ".") && !slices.Contains([]string{".key", ".issuer", ".ocsp", ".sctl"}, extension) {
-				files = append(files, filepath.Join(path, entry.Name()))
-			}
-		}
-	}
-	if len(files) == 0 && len(named) > 0 {
-		err = fmt.Errorf("no certificate found in %s", strings.Join(named, ", "))
-	}
-	return files, err
-}
-
-// readCertificate reads a certificate and its key, which can be in a separate file. It removes blank lines, because
-// they would end a command of HAProxy.
-func readCertificate(file string) ([]byte, error) {
-	if strings.ContainsAny(file, "'\n") {
-		return nil, errors.New("path must not contain '")
-	}
-	content, err := os.ReadFile(file)
+func parseCertificate(pem []byte) (*certificate, error) {
+	pair, err := tls.X509KeyPair(pem, pem)
 	if err != nil {
 		return nil, err
 	}
-	if key, err := os.ReadFile(file + ".key"); err == nil && !bytes.Contains(content, []byte("PRIVATE KEY")) {
-		content = slices.Concat(content, []byte("\n"), key)
-	}
-	if _, err := tls.X509KeyPair(content, content); err != nil {
-		return nil, err
-	}
-	var lines []byte
-	for line := range bytes.Lines(content) {
-		if line = bytes.TrimSpace(line); len(line) > 0 {
-			lines = append(append(lines, line...), '\n')
-		}
-	}
-	return lines, nil
+	return &certificate{pair, pem, pb.CertificateDigest(pair.Certificate[0])}, nil
 }
 
-// refreshCertificates reads all certificates, and sends changed ones to HAProxy. Invalid certificates are ignored, and
-// HAProxy keeps the previous ones.
-func (b *Balancer) refreshCertificates(ctx context.Context) error {
-	files, err := listed(b.Certificates)
-	var good []string
-	wrong := map[string]string{}
-	for _, file := range files {
-		content, unreadable := readCertificate(file)
-		copied := b.certificateFile(file)
-		before, noCopy := os.ReadFile(copied)
-		switch {
-		case unreadable != nil && noCopy != nil:
-			wrong[file] = unreadable.Error()
-			continue
-		case unreadable != nil:
-			wrong[file] = "HAProxy continues with the previous certificate: " + unreadable.Error()
-		case noCopy != nil || !bytes.Equal(before, content):
-			if err := b.replaceCertificate(ctx, file, content); err != nil {
-				wrong[file] = err.Error()
-				if noCopy != nil {
-					continue
-				}
-			} else {
-				b.Log.Info().Str("certificate", file).Msg("certificate replaced")
+// certificate returns nil if the domain has none.
+func (f *Feed) certificate(domain string) *certificate {
+	found, _ := f.certificates.Load(domain)
+	c, _ := found.(*certificate)
+	return c
+}
+
+// certificateFor returns the certificate of a name or of its wildcard; nil if there is none.
+func (f *Feed) certificateFor(name string) *certificate {
+	if exact := f.certificate(name); exact != nil {
+		return exact
+	}
+	return f.certificate(pb.WildcardOf(name))
+}
+
+// firstCertificate returns that of the first domain in alphabetical order; nil if there is none.
+func (f *Feed) firstCertificate() (first *certificate) {
+	var least string
+	for domain, found := range f.certificates.Range {
+		if first == nil || domain.(string) < least {
+			least, first = domain.(string), found.(*certificate)
+		}
+	}
+	return first
+}
+
+// secured returns the domains that are served by HTTPS, by name.
+func (s *snapshot) secured() map[string]*pb.Domain {
+	domains := map[string]*pb.Domain{}
+	for _, route := range s.routes {
+		for _, domain := range domainsOf(route) {
+			if domain.Source != pb.Domain_NONE {
+				domains[domain.Name] = domain
 			}
 		}
-		good = append(good, file)
 	}
-	for file, text := range wrong { // any order: log messages
-		if b.wrongCertificates[file] != text {
-			b.Log.Error().Str("certificate", file).Msg(text)
-		}
-	}
-	b.goodCertificates, b.wrongCertificates = good, wrong
-	if len(good) == 0 && len(files) > 0 {
-		return fmt.Errorf("no valid certificate: %s: %s", files[0], wrong[files[0]])
-	}
-	return err
+	return domains
 }
 
-// replaceCertificate updates the certificate in the running HAProxy before it updates the file. If the process is
-// killed in between, the next one repeats both steps.
-func (b *Balancer) replaceCertificate(ctx context.Context, source string, content []byte) error {
-	file := b.certificateFile(source)
-	isTaken := worker{b.File.admin()}.setCertificate(file, content)
-	if err := (durable.File{Path: file, Mode: 0o600, FolderMode: 0o700}).Write(content); err != nil {
+// lacking returns the domains whose certificate differs from that in Marathon.
+func (f *Feed) lacking() (domains []*pb.Domain) {
+	for _, domain := range f.current.Load().secured() {
+		if has := f.certificate(domain.Name); domain.Certificate != "" && (has == nil || has.digest != domain.Certificate) {
+			domains = append(domains, domain)
+		}
+	}
+	return domains
+}
+
+// kept returns the domains that are served with a valid certificate although Marathon has none; see FetchRoutes.
+func (f *Feed) kept(now time.Time) (names []string) {
+	for name, domain := range f.current.Load().secured() {
+		if has := f.certificate(name); domain.Certificate == "" && has != nil && now.Before(has.pair.Leaf.NotAfter) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names) // A shortened list must not vary.
+	return names
+}
+
+const (
+	concurrentFetches = 4
+	// certificateTimeout includes Marathon's request to the master.
+	certificateTimeout = 15 * time.Second
+	certificateRetry   = 2 * time.Second
+)
+
+// keepCertificates fetches and removes certificates after changes of the routes, until ctx ends. This doesn't delay routes.
+func (f *Feed) keepCertificates(ctx context.Context, wakeup <-chan struct{}, changed func()) {
+	var retry <-chan time.Time
+	for failure := ""; ; {
+		select {
+		case <-wakeup:
+		case <-retry:
+		case <-ctx.Done():
+			return
+		}
+		wanted := f.current.Load().secured()
+		for domain := range f.certificates.Range {
+			if wanted[domain.(string)] == nil {
+				f.certificates.Delete(domain)
+			}
+		}
+		var fetches errgroup.Group
+		fetches.SetLimit(concurrentFetches)
+		lacking := f.lacking()
+		for _, domain := range lacking {
+			fetches.Go(func() error { return f.fetchCertificate(ctx, domain.Name) })
+		}
+		if err := fetches.Wait(); err == nil {
+			failure = ""
+		} else if ctx.Err() == nil && failure != err.Error() {
+			failure = err.Error()
+			f.Log.Warn().Err(err).Msg("failed to fetch a certificate; retrying")
+		}
+		f.fetchFails.Store(failure != "")
+		if len(lacking) > 0 {
+			changed()
+		}
+		if retry = nil; len(f.lacking()) > 0 {
+			retry = time.After(certificateRetry)
+		}
+	}
+}
+
+func (f *Feed) fetchCertificate(ctx context.Context, domain string) error {
+	content, err := f.get(ctx, "/v2/routes/certificates/"+url.PathEscape(domain), certificateTimeout)
+	if err != nil {
 		return err
 	}
-	if isTaken || !slices.Contains(b.goodCertificates, source) {
-		return nil // HAProxy reads it at the next reload, with the configuration that refers to it.
+	fetched, err := parseCertificate(content)
+	if err != nil {
+		return err
 	}
-	return b.Proxy.reload(ctx)
+	if former, _ := f.certificates.Swap(domain, fetched); former == nil || former.(*certificate).digest != fetched.digest {
+		f.Log.Info().Str("domain", domain).Time("expires", fetched.pair.Leaf.NotAfter).Msg("certificate received")
+	}
+	return nil
 }

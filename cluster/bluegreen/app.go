@@ -1,5 +1,5 @@
 // Package bluegreen contains the rules of blue-green deployments, on which the load balancer and the command that
-// deploys must agree. It is not meant for use outside Troupe.
+// deploys must agree.
 package bluegreen
 
 import (

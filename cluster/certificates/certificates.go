@@ -1,4 +1,4 @@
-// Package certificates obtains the certificates of domains for Marathon. It is not meant for use outside Troupe.
+// Package certificates obtains the certificates of domains for Marathon.
 //
 // Marathon's scheduler decides when to order a certificate, and sends TendCertificate to an Adapter. The adapter talks
 // to the ACME server and to the masters' store of secrets, and responds without keys. The store is the only state, so

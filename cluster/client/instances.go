@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/election"
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -293,7 +293,7 @@ func (d *deathWatch) ended() string {
 
 // Store returns the framework's data in the masters, for the leader of that epoch. While there is no leading master,
 // requests wait for one until ctx ends.
-func (i *Instances) Store(ctx context.Context, epoch uint64) registry.Store {
+func (i *Instances) Store(ctx context.Context, epoch uint64) statestore.Store {
 	return &remembered{instances: i, ctx: ctx, epoch: epoch}
 }
 

@@ -1,5 +1,4 @@
-// Package detector notifies agents and frameworks that use the native protocol of the leading master. It is not meant
-// for use outside Troupe.
+// Package detector notifies agents and frameworks that use the native protocol of the leading master.
 package detector
 
 import (

@@ -1,4 +1,4 @@
-// Package election elects the leading master and finds it. It is not meant for use outside Troupe.
+// Package election elects the leading master and finds it.
 //
 // A Group contains the candidates and watchers at a path of a ZooKeeper ensemble. Each master has an ephemeral node
 // json.info_NNNNNNNNNN with its MasterInfo, and the one with the lowest number leads. The nodes have the format of

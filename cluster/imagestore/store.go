@@ -1,5 +1,5 @@
 // Package imagestore keeps pushed container images on the disks of all masters, and serves them with the OCI distribution
-// API. It is not meant for use outside Troupe.
+// API.
 //
 //	store := imagestore.Open(config)
 //	go store.Run(ctx)

@@ -1,5 +1,4 @@
-// Package invitation creates the certificates of a cluster, and lets hosts join it with a token. It is not meant for
-// use outside Troupe.
+// Package invitation creates the certificates of a cluster, and lets hosts join it with a token.
 package invitation
 
 import (

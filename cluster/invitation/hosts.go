@@ -16,7 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/troupe-project/troupe/cluster/reload"
+	"github.com/troupe-project/troupe/cluster/internal/reload"
 	"github.com/troupe-project/troupe/messages/durable"
 )
 

@@ -1,5 +1,5 @@
 // Package libprocess implements the protocol of Mesos programs, so that schedulers, executors, agents and masters of
-// Mesos can be used with Troupe. It is not meant for use outside Troupe.
+// Mesos can be used with Troupe.
 //
 // Libprocess processes are actors that communicate over HTTP/1.1. A message is a request POST /process/message with the
 // sender's address in the header Libprocess-From. The response only confirms its arrival. To reply, the receiver opens

@@ -1,4 +1,4 @@
-// Package loopback finds free ports for test servers. It is not meant for use outside Troupe.
+// Package loopback finds free ports for test servers.
 package loopback
 
 import (

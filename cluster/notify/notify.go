@@ -1,5 +1,5 @@
 // Package notify sends notifications by email, to chats, and as JSON to any server: those of Chronos about failed jobs
-// (Adapter), and those of the masters about all problems (Sender). It is not meant for use outside Troupe.
+// (Adapter), and those of the masters about all problems (Sender).
 package notify
 
 import (

@@ -1,5 +1,5 @@
 // Package otlp sends traces to an OpenTelemetry collector, with the protocol OTLP over HTTP in JSON. The official SDK
-// would make the program two megabytes larger. It is not meant for use outside Troupe.
+// would make the program two megabytes larger.
 package otlp
 
 import (

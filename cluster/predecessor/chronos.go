@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
@@ -44,12 +44,12 @@ func NewChronos(ctx context.Context, options Options, keys ChronosOptions) *Chro
 // Succeed returns after all Chronos instances that existed before this process have stopped. lost is closed when the
 // ZooKeeper session expires, because Chronos may then lead again. inherit wraps a store: it adds Chronos' framework ID
 // if the store has none, and its jobs unless they were already imported.
-func (c *Chronos) Succeed(term context.Context) (inherit func(registry.Store) registry.Store, lost <-chan struct{}, err error) {
+func (c *Chronos) Succeed(term context.Context) (inherit func(statestore.Store) statestore.Store, lost <-chan struct{}, err error) {
 	return c.succeed(term, c.fetch)
 }
 
 // fetch returns the entries of the store and those of Chronos that it lacks.
-func (c *Chronos) fetch(store registry.Store, session *zookeeper.Session) ([]*local.Entry, error) {
+func (c *Chronos) fetch(store statestore.Store, session *zookeeper.Session) ([]*local.Entry, error) {
 	entries, err := store.Fetch()
 	if err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
 // Package predecessor imports the state of Mesos programs that Troupe replaces, and prevents them from leading at the
-// same time. It doesn't change their data, so they can be started again. It is not meant for use outside Troupe.
+// same time. It doesn't change their data, so they can be started again.
 //
 // Masters store their registry in a log on disk (registry.go), and also return it over HTTP.
 //

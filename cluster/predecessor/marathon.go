@@ -10,7 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -42,12 +42,12 @@ func NewMarathon(ctx context.Context, options Options, adopt func(Apps) []*local
 // Succeed returns after all Marathon instances that existed before this process have stopped. inherit wraps a store: if
 // it is empty, it imports Marathon's state, and then prevents all Marathon instances from leading, even while this
 // process is not running.
-func (m *Marathon) Succeed(term context.Context) (inherit func(registry.Store) registry.Store, lost <-chan struct{}, err error) {
+func (m *Marathon) Succeed(term context.Context) (inherit func(statestore.Store) statestore.Store, lost <-chan struct{}, err error) {
 	return m.succeed(term, m.fetch)
 }
 
 // fetch imports Marathon's state at the first read of the store.
-func (m *Marathon) fetch(store registry.Store, session *zookeeper.Session) ([]*local.Entry, error) {
+func (m *Marathon) fetch(store statestore.Store, session *zookeeper.Session) ([]*local.Entry, error) {
 	entries, err := store.Fetch()
 	if err != nil {
 		return nil, err

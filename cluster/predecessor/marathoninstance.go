@@ -17,8 +17,8 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -305,15 +305,15 @@ func (l *line) join(ctx context.Context) (at candidacy, err error) {
 // succeed returns after all instances that existed before this process have stopped. lost is closed when the ZooKeeper
 // session expires, because another instance may then lead again. inherit wraps a store: fetch reads it, and adds the
 // state of the instances.
-func (l *line) succeed(term context.Context, fetch func(registry.Store, *zookeeper.Session) ([]*local.Entry, error)) (
-	inherit func(registry.Store) registry.Store, lost <-chan struct{}, err error,
+func (l *line) succeed(term context.Context, fetch func(statestore.Store, *zookeeper.Session) ([]*local.Entry, error)) (
+	inherit func(statestore.Store) statestore.Store, lost <-chan struct{}, err error,
 ) {
 	select {
 	case at := <-l.candidacies:
 		if err := l.await(term, at); err != nil {
 			return nil, nil, fmt.Errorf("wait for %s to stop at %s: %w", l.program, l.Ensemble, zookeeper.Explain(err))
 		}
-		return func(store registry.Store) registry.Store {
+		return func(store statestore.Store) statestore.Store {
 			return importingStore{store, func() ([]*local.Entry, error) { return fetch(store, at.session) }}
 		}, at.session.Done(), nil
 	case <-term.Done():
@@ -323,7 +323,7 @@ func (l *line) succeed(term context.Context, fetch func(registry.Store, *zookeep
 
 // importingStore is a store that adds the state of a former framework when it is read.
 type importingStore struct {
-	store registry.Store
+	store statestore.Store
 	fetch func() ([]*local.Entry, error)
 }
 

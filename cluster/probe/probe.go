@@ -1,5 +1,4 @@
-// Package probe runs health checks over HTTP, HTTPS and TCP for schedulers, and measures the load of apps. It is not
-// meant for use outside Troupe.
+// Package probe runs health checks over HTTP, HTTPS and TCP for schedulers, and measures the load of apps.
 package probe
 
 import (

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/logfile"
@@ -161,7 +161,7 @@ func TestRestoreAfterWaiting(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, workDir := range []string{earlier, current} {
-		if err := Restore(workDir, registry.Backup{}, false); err != nil {
+		if err := Restore(workDir, statestore.Backup{}, false); err != nil {
 			t.Error(err)
 		}
 		if kept, _ := filepath.Glob(filepath.Join(workDir, folderName, "*.replaced*")); len(kept) > 0 {
@@ -176,7 +176,7 @@ func TestReplacedLogsAreKept(t *testing.T) {
 	contents := func(*local.QuorumLogRead) (*local.QuorumState, uint64, string, error) {
 		return &local.QuorumState{}, 1, "", nil
 	}
-	restore := func() error { return Restore(workDir, registry.Backup{}, true) }
+	restore := func() error { return Restore(workDir, statestore.Backup{}, true) }
 	recovery := func() error { _, err := Recover(workDir, contents); return err }
 	online := func() error {
 		l, err := OpenLog(workDir, zerolog.Nop())
@@ -252,7 +252,7 @@ func TestFullDiskError(t *testing.T) {
 func TestRestoredLog(t *testing.T) {
 	workDir, _ := written(t)
 	entries := []*local.Entry{{Key: "agent/1", Value: []byte("there")}}
-	backup := registry.Backup{Entries: entries, Frameworks: []*local.FrameworkData{{Framework: "marathon", Entries: entries}}}
+	backup := statestore.Backup{Entries: entries, Frameworks: []*local.FrameworkData{{Framework: "marathon", Entries: entries}}}
 	if err := Restore(workDir, backup, false); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("over an existing log: %v", err)
 	}
@@ -283,11 +283,11 @@ func TestStartWithoutMasters(t *testing.T) {
 		}
 	}
 	expect("")
-	if err := Restore(workDir, registry.Backup{}, false); err != nil {
+	if err := Restore(workDir, statestore.Backup{}, false); err != nil {
 		t.Fatal(err)
 	}
 	expect("started without --masters")
-	own, err := registry.OpenFile(workDir)
+	own, err := statestore.OpenFile(workDir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/election"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -110,7 +110,7 @@ func (m *Masters) stand(candidate *mesos.MasterInfo, publish func(election.Statu
 
 // Registry returns the registry that the quorum stores, for the leader of this epoch. Earlier leaders can't store
 // changes any more. patience is the timeout of a request, or 0 for none. close cancels pending requests.
-func (m *Masters) Registry(epoch uint64, patience time.Duration) (store registry.Store, close func() error) {
+func (m *Masters) Registry(epoch uint64, patience time.Duration) (store statestore.Store, close func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &kept{masters: m, epoch: epoch, ctx: ctx, patience: patience}, func() error { cancel(); return nil }
 }

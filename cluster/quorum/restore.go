@@ -14,7 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -27,7 +27,7 @@ var ErrNotEmpty = errors.New("log of the masters is not empty")
 // example after `troupe restore`.
 func CheckAlone(workDir string) error {
 	written, begun := lastWrite(workDir)
-	if !begun || registry.ChangedAfter(workDir, written) {
+	if !begun || statestore.ChangedAfter(workDir, written) {
 		return nil
 	}
 	return fmt.Errorf("the state in %[1]s belongs to a quorum, but this master was started without --masters. To run it alone, "+
@@ -38,7 +38,7 @@ func CheckAlone(workDir string) error {
 // which the other masters don't know.
 func LeavesBehind(workDir string) bool {
 	_, begun := lastWrite(workDir)
-	return !begun && registry.Exists(workDir)
+	return !begun && statestore.Exists(workDir)
 }
 
 // lastWrite returns the time of the last write to the log, and whether the log has data.
@@ -54,7 +54,7 @@ func lastWrite(workDir string) (at time.Time, used bool) {
 // Restore writes a log below workDir that begins with a backup. The master must not run. The masters begin a cluster
 // from the backup once more than half of them have the same one. With force, the log replaces an existing one, which is
 // kept next to it. Otherwise, a log with data causes ErrNotEmpty.
-func Restore(workDir string, backup registry.Backup, force bool) error {
+func Restore(workDir string, backup statestore.Backup, force bool) error {
 	log, err := OpenLog(workDir, zerolog.Nop())
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func Restore(workDir string, backup registry.Backup, force bool) error {
 }
 
 // stateOf returns the state of a log that begins with a backup. Its cluster name is a hash of the backup.
-func stateOf(backup registry.Backup) (*local.QuorumState, error) {
+func stateOf(backup statestore.Backup) (*local.QuorumState, error) {
 	state := &local.QuorumState{Entries: backup.Entries, Frameworks: backup.Frameworks}
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(state)
 	if err != nil {
@@ -90,7 +90,7 @@ func stateOf(backup registry.Backup) (*local.QuorumState, error) {
 // Question returns the request to a running master to begin a cluster from a backup. With force, this is possible even
 // if the master belongs to a cluster. The id distinguishes this restore from earlier ones of the same backup, whose
 // cluster may still have a leader. It is empty if there were none.
-func Question(backup registry.Backup, force bool, id string) (*local.RestoreQuorum, error) {
+func Question(backup statestore.Backup, force bool, id string) (*local.RestoreQuorum, error) {
 	state, err := stateOf(backup)
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func Question(backup registry.Backup, force bool, id string) (*local.RestoreQuor
 
 // Survivor is the content of the log of a stopped master.
 type Survivor struct {
-	Backup registry.Backup
+	Backup statestore.Backup
 	// Last is the index of the last entry, and Written the time of the last write to the log.
 	Last    uint64
 	Written time.Time
@@ -126,9 +126,8 @@ func ReadOffline(workDir string, contents Contents) (Survivor, error) {
 	return readSurvivor(log, written, contents)
 }
 
-// ReadRunning is like ReadOffline for a master that may be writing to its log. The backup is empty if the log is. It is not meant
-// for use outside Troupe.
-func ReadRunning(workDir string, contents Contents) (registry.Backup, error) {
+// ReadRunning is like ReadOffline for a master that may be writing to its log. The backup is empty if the log is.
+func ReadRunning(workDir string, contents Contents) (statestore.Backup, error) {
 	survivor, err := readSurvivor(&Log{path: filepath.Join(workDir, folderName)}, time.Time{}, contents)
 	if errors.Is(err, errEmpty) {
 		err = nil
@@ -160,7 +159,7 @@ func readSurvivor(log *Log, written time.Time, contents Contents) (Survivor, err
 		return Survivor{}, fmt.Errorf("the log in %s is %w", log.path, errEmpty)
 	}
 	s := Survivor{
-		Backup: registry.Backup{Entries: state.Entries}, Last: last, Written: written, Members: state.Members,
+		Backup: statestore.Backup{Entries: state.Entries}, Last: last, Written: written, Members: state.Members,
 		Cluster: cmp.Or(cluster, state.Cluster)}
 	for _, one := range state.Frameworks {
 		if len(one.Entries) > 0 {

@@ -1,5 +1,4 @@
-// Package rest is the HTTP client with which commands and daemons call masters, agents, Marathon and Chronos. It is not
-// meant for use outside Troupe.
+// Package rest is the HTTP client with which commands and daemons call masters, agents, Marathon and Chronos.
 //
 //	masters := rest.Client{HTTP: client, Leader: findLeader}
 //	_, err := masters.Call(ctx, http.MethodGet, "/masters", nil, &found)

@@ -1,4 +1,4 @@
-// Package secretstore keeps the secrets of a cluster in the masters' registry. It is not meant for use outside Troupe.
+// Package secretstore keeps the secrets of a cluster in the masters' registry.
 //
 // The leading master has a Store for its term. Agents and services reach it with a Client:
 //

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
 func TestGroupLeavesRoomForOthers(t *testing.T) {
-	s := lead(t, registry.NewMemory(), Protection{File: keyFile(t, "a")})
+	s := lead(t, statestore.NewMemory(), Protection{File: keyFile(t, "a")})
 	who := rights.Levels(map[string]rights.Level{"/shop": rights.Deployer, "/blog": rights.Deployer})
 	store := func(name string, letter byte, size int) error {
 		_, err := s.Set(t.Context(), who, name, bytes.Repeat([]byte{letter}, size), "ci")

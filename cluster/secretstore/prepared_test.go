@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -38,7 +38,7 @@ func TestPreparedValues(t *testing.T) {
 		"rolled back":           {func(s *Store) { s.Rollback(t.Context(), "shop/db", "") }, commit, "old", "old"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			entries, protection := registry.NewMemory(), Protection{File: keyFile(t, "k")}
+			entries, protection := statestore.NewMemory(), Protection{File: keyFile(t, "k")}
 			s := lead(t, entries, protection)
 			set(t, s, "shop/db", "older")
 			set(t, s, "shop/db", "old")
@@ -65,7 +65,7 @@ func TestPreparedValues(t *testing.T) {
 // Only the commit of an admin of / changes a reserved secret, also after a failover.
 func TestCommitOfReservedSecret(t *testing.T) {
 	for group, want := range map[string]string{"/": "new", "/shop": "old"} {
-		entries, protection := registry.NewMemory(), Protection{File: keyFile(t, "k")}
+		entries, protection := statestore.NewMemory(), Protection{File: keyFile(t, "k")}
 		s, who := lead(t, entries, protection), rights.Levels(map[string]rights.Level{group: rights.Admin})
 		set(t, s, "shop/db", "old")
 		if _, err := s.Prepare(t.Context(), who, "shop/db", []byte("new"), &local.PreparedValue{Group: "/shop", Key: firstKey, Author: "ann"}); err != nil {

@@ -17,17 +17,17 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/live"
 	"github.com/troupe-project/troupe/actors/registrar"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // lead starts a registrar on the entries, as a new leading master does, and returns its store.
-func lead(t *testing.T, entries registry.Store, protection Protection) *Store {
+func lead(t *testing.T, entries statestore.Store, protection Protection) *Store {
 	t.Helper()
 	node := live.NewNode(live.Config{Address: "127.0.0.1:0", Log: zerolog.Nop()})
 	t.Cleanup(func() { node.Stop(context.Background()) })
-	adapter, err := node.Open("store", registry.NewAdapter(entries))
+	adapter, err := node.Open("store", statestore.NewAdapter(entries))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func expectRefusal(t *testing.T, err error, status int, text string) {
 
 // Repeating a command changes nothing, and the next leader has both values.
 func TestRepeatedChanges(t *testing.T) {
-	entries, protection := registry.NewMemory(), Protection{File: keyFile(t, "a")}
+	entries, protection := statestore.NewMemory(), Protection{File: keyFile(t, "a")}
 	s := lead(t, entries, protection)
 	set(t, s, "shop/db", "one")
 	_, err := s.Rollback(t.Context(), "shop/db", "")
@@ -105,7 +105,7 @@ func TestRepeatedChanges(t *testing.T) {
 
 // A rollback skips corrected values, and never returns to one that an earlier rollback has withdrawn.
 func TestCorrectedValues(t *testing.T) {
-	s := lead(t, registry.NewMemory(), Protection{File: keyFile(t, "a")})
+	s := lead(t, statestore.NewMemory(), Protection{File: keyFile(t, "a")})
 	set(t, s, "shop/db", "good")
 	set(t, s, "shop/db", "bad")
 	for range 2 {
@@ -122,7 +122,7 @@ func TestCorrectedValues(t *testing.T) {
 
 // Someone who can write to ZooKeeper can't give a value to another group.
 func TestValuesAreBoundToNames(t *testing.T) {
-	entries, protection := registry.NewMemory(), Protection{File: keyFile(t, "a")}
+	entries, protection := statestore.NewMemory(), Protection{File: keyFile(t, "a")}
 	s := lead(t, entries, protection)
 	set(t, s, "shop/db", "the password")
 	moved := proto.CloneOf(s.secrets["shop/db"])
@@ -142,20 +142,20 @@ func TestValuesAreBoundToNames(t *testing.T) {
 
 // A master that gets a new file wraps the data key with it. Masters that still have the former one can lead, too.
 func TestNewKeyFile(t *testing.T) {
-	entries, former, next := registry.NewMemory(), keyFile(t, "a"), keyFile(t, "b")
+	entries, former, next := statestore.NewMemory(), keyFile(t, "a"), keyFile(t, "b")
 	set(t, lead(t, entries, Protection{File: former}), "db", "one")
 	expectRefusal(t, lead(t, entries, Protection{File: next}).Check(t.Context()), http.StatusConflict, "import-key")
 	expect(t, lead(t, entries, Protection{File: next, Former: []string{"/missing", former}}), "db", "one")
 	for _, file := range []string{former, next} {
 		expect(t, lead(t, entries, Protection{File: file}), "db", "one")
 	}
-	_, err := lead(t, registry.NewMemory(), Protection{}).Set(t.Context(), nil, "db", nil, "")
+	_, err := lead(t, statestore.NewMemory(), Protection{}).Set(t.Context(), nil, "db", nil, "")
 	expectRefusal(t, err, http.StatusConflict, "--secrets_key")
 }
 
 // A lost key is replaced only on request, after users have deleted their secrets.
 func TestLostDataKey(t *testing.T) {
-	entries := registry.NewMemory()
+	entries := statestore.NewMemory()
 	s := lead(t, entries, Protection{File: keyFile(t, "a")})
 	set(t, s, "shop/db", "one")
 	set(t, s, ".acme/account", "key")
@@ -185,7 +185,7 @@ func TestLostDataKey(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	s := lead(t, registry.NewMemory(), Protection{Transient: true})
+	s := lead(t, statestore.NewMemory(), Protection{Transient: true})
 	_, err := s.Set(t.Context(), nil, "db", make([]byte, MaxValueBytes+1), "")
 	expectRefusal(t, err, http.StatusRequestEntityTooLarge, "64 KB")
 	_, err = s.Set(t.Context(), nil, "shop/../db", nil, "")
@@ -205,7 +205,7 @@ func TestLimits(t *testing.T) {
 
 // full is a registry whose disk can fill up.
 type full struct {
-	*registry.Memory
+	*statestore.Memory
 	is bool
 }
 
@@ -217,7 +217,7 @@ func (f *full) Store(put []*local.Entry, remove []string) error {
 }
 
 func TestFailedWrite(t *testing.T) {
-	entries, protection := &full{Memory: registry.NewMemory()}, Protection{File: keyFile(t, "a")}
+	entries, protection := &full{Memory: statestore.NewMemory()}, Protection{File: keyFile(t, "a")}
 	s := lead(t, entries, protection)
 	set(t, s, "db", "one")
 	entries.is = true
@@ -227,14 +227,14 @@ func TestFailedWrite(t *testing.T) {
 	expect(t, lead(t, entries, protection), "db", "one")
 }
 
-func restore(t *testing.T, path string) registry.Store {
+func restore(t *testing.T, path string) statestore.Store {
 	t.Helper()
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	backup, err := registry.ReadBackup(bytes.NewReader(content))
-	entries := registry.NewMemory()
+	backup, err := statestore.ReadBackup(bytes.NewReader(content))
+	entries := statestore.NewMemory()
 	if err := errors.Join(err, entries.Store(backup.Entries, nil)); err != nil {
 		t.Fatal(err)
 	}

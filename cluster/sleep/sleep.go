@@ -1,4 +1,4 @@
-// Package sleep provides a sleep that ends with a context. It is not meant for use outside Troupe.
+// Package sleep provides a sleep that ends with a context.
 package sleep
 
 import (

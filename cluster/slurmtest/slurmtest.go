@@ -1,5 +1,4 @@
-// Package slurmtest runs real Slurm, as an oracle for tests and a baseline for benchmarks. It is not meant for use outside
-// Troupe.
+// Package slurmtest runs real Slurm, as an oracle for tests and a baseline for benchmarks.
 //
 //	slurm, err := slurmtest.Start(folder, slurmtest.Config{Nodes: 2, CPUs: 4, Megabytes: 4096})
 //	defer slurm.Stop()

@@ -1,5 +1,4 @@
-// Package standby lets all instances of a service accept requests. Standby instances forward them to the leader. It is
-// not meant for use outside Troupe.
+// Package standby lets all instances of a service accept requests. Standby instances forward them to the leader.
 package standby
 
 import (

@@ -1,5 +1,5 @@
 // Package transport carries messages between nodes. Each pair of nodes shares one stream of frames, on the same TCP
-// port as HTTP. Nodes below version.Floor are refused. It is not meant for use outside Troupe.
+// port as HTTP. Nodes below version.Floor are refused.
 //
 // The transport registers with protoactor's process registry, which passes it all messages for PIDs whose Address is
 // the "host:port#incarnation" of another node. A message is encoded on the sender's goroutine and appended to the

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/reload"
+	"github.com/troupe-project/troupe/cluster/internal/reload"
 	"github.com/troupe-project/troupe/cluster/transport"
 )
 

@@ -1,5 +1,4 @@
-// Package units names the systemd units of the daemons, for the next steps of problems. It is not meant for use outside
-// Troupe.
+// Package units names the systemd units of the daemons, for the next steps of problems.
 package units
 
 import (

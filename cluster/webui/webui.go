@@ -1,5 +1,4 @@
-// Package webui serves the web UI: pages that use the event streams of the operator API and of Marathon. It is not
-// meant for use outside Troupe.
+// Package webui serves the web UI: pages that use the event streams of the operator API and of Marathon.
 //
 // The files are plain ES modules without a build step, and load nothing from other hosts. The server combines the modules
 // of a page into one script. Types are in comments, which `task lint` checks with TypeScript.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
-	"github.com/troupe-project/troupe/cmd/chaos/ledger"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/ledger"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/chaos/ledger"
-	"github.com/troupe-project/troupe/cmd/chaos/world"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/ledger"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/world"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )

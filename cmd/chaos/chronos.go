@@ -20,8 +20,8 @@ import (
 
 	"github.com/troupe-project/troupe/actors/simulation/jobs"
 	"github.com/troupe-project/troupe/cluster/sleep"
-	"github.com/troupe-project/troupe/cmd/chaos/ledger"
-	"github.com/troupe-project/troupe/cmd/chaos/world"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/ledger"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/world"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 )
 

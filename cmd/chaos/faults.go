@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-project/troupe/cmd/chaos/ledger"
-	"github.com/troupe-project/troupe/cmd/chaos/world"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/ledger"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/world"
 )
 
 // fault is a type of failure with its duration.

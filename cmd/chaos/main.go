@@ -17,8 +17,8 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zkserver"
-	"github.com/troupe-project/troupe/cmd/chaos/ledger"
-	"github.com/troupe-project/troupe/cmd/chaos/world"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/ledger"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/world"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 

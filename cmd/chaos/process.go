@@ -8,7 +8,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/troupe-project/troupe/cmd/chaos/world"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/world"
 )
 
 // process is a program on a host. It can be stopped and started again.

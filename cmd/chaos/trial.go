@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
-	"github.com/troupe-project/troupe/cmd/chaos/ledger"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/ledger"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )

@@ -15,9 +15,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cluster/client"
-	"github.com/troupe-project/troupe/cmd/chaos/ledger"
+	"github.com/troupe-project/troupe/cmd/chaos/internal/ledger"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/node"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )

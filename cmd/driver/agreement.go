@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/detector"
 	"github.com/troupe-project/troupe/cluster/election"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -19,7 +19,7 @@ type coordinator interface {
 	// join registers an instance as a candidate until ctx ends.
 	join(ctx context.Context, candidate *mesos.MasterInfo, options Options) *election.Group
 	// openStore opens the stored state for the leader of that epoch. Previous leaders can't write any more.
-	openStore(ctx context.Context, epoch uint64, options Options) (registry.Store, func() error, error)
+	openStore(ctx context.Context, epoch uint64, options Options) (statestore.Store, func() error, error)
 }
 
 func (i *Instance) coordinator() coordinator {
@@ -66,8 +66,8 @@ func reportInstance(ctx context.Context, candidate *mesos.MasterInfo, options Op
 	instances.Report(ctx)
 }
 
-func (z inZooKeeper) openStore(ctx context.Context, epoch uint64, options Options) (registry.Store, func() error, error) {
-	return registry.TakeOver(ctx, z.Ensemble, z.SessionTimeout, epoch, options.Log)
+func (z inZooKeeper) openStore(ctx context.Context, epoch uint64, options Options) (statestore.Store, func() error, error) {
+	return statestore.TakeOver(ctx, z.Ensemble, z.SessionTimeout, epoch, options.Log)
 }
 
 type byMasters struct{ instances *client.Instances }
@@ -82,6 +82,6 @@ func (m *byMasters) join(ctx context.Context, candidate *mesos.MasterInfo, optio
 	return m.instances.Join(ctx)
 }
 
-func (m *byMasters) openStore(ctx context.Context, epoch uint64, _ Options) (registry.Store, func() error, error) {
+func (m *byMasters) openStore(ctx context.Context, epoch uint64, _ Options) (statestore.Store, func() error, error) {
 	return m.instances.Store(ctx, epoch), func() error { return nil }, nil
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/troupe-project/troupe/actors/live"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -331,13 +331,13 @@ func TestMasterHostFailure(t *testing.T) {
 
 func TestSecondSchedulerWithOneStateDir(t *testing.T) {
 	options := driver.Options{Wire: startMaster(t), Info: &mesos.FrameworkInfo{Name: new("second")}, StateDir: t.TempDir()}
-	first, err := registry.OpenFile(options.StateDir)
+	first, err := statestore.OpenFile(options.StateDir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer first.Close()
 	_, err = driver.Run(t.Context(), options, subscribing(func(*framework.Session) {}))
-	if !errors.Is(err, registry.ErrInUse) || !strings.Contains(err.Error(), "the scheduler is already running") {
+	if !errors.Is(err, statestore.ErrInUse) || !strings.Contains(err.Error(), "the scheduler is already running") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/election"
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/messages/backoff"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -39,7 +39,7 @@ type Instance struct {
 	// Succeed is for frameworks that replace another program. It waits until that program is no longer the leader, and
 	// prevents it from leading until the term ends. inherit adds its state to a store, and lost is closed if the
 	// program may lead again. nil if there was none.
-	Succeed func(term context.Context) (inherit func(registry.Store) registry.Store, lost <-chan struct{}, err error)
+	Succeed func(term context.Context) (inherit func(statestore.Store) statestore.Store, lost <-chan struct{}, err error)
 	// Follow is called with the Address of the leader whenever it changes; empty if there is none. It can be nil.
 	Follow func(leader string)
 
@@ -182,8 +182,8 @@ func (i *Instance) lead(
 	options.Log.Info().Int("instances", now.Masters).Msg("elected as the leading instance")
 	term, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	inherit := func(store registry.Store) registry.Store { return store }
-	options.openStore = func() (registry.Store, func() error, error) {
+	inherit := func(store statestore.Store) statestore.Store { return store }
+	options.openStore = func() (statestore.Store, func() error, error) {
 		store, closeStore, err := way.openStore(term, now.Epoch, options)
 		if err != nil {
 			return nil, nil, err

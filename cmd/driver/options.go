@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/election"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -73,22 +73,22 @@ type Options struct {
 	// replace replaces adapters in tests of this package; usually nil.
 	replace func(name string, adapter actors.Adapter) actors.Adapter
 	// openStore opens the common state of all instances; nil means StateDir.
-	openStore func() (store registry.Store, closeStore func() error, err error)
+	openStore func() (store statestore.Store, closeStore func() error, err error)
 	// contact is notified of messages from the master over HTTP; it can be nil.
 	contact *contact
 }
 
 // store opens the framework's store; nil if there is none.
-func (o Options) store() (registry.Store, func() error, error) {
+func (o Options) store() (statestore.Store, func() error, error) {
 	switch {
 	case o.openStore != nil:
 		return o.openStore()
 	case o.StateDir == "":
 		return nil, func() error { return nil }, nil
 	}
-	file, err := registry.OpenFile(o.StateDir)
-	if errors.Is(err, registry.ErrInUse) {
-		err = fmt.Errorf("the scheduler is already running: its state in %s is %w", o.StateDir, registry.ErrInUse)
+	file, err := statestore.OpenFile(o.StateDir)
+	if errors.Is(err, statestore.ErrInUse) {
+		err = fmt.Errorf("the scheduler is already running: its state in %s is %w", o.StateDir, statestore.ErrInUse)
 	}
 	if err != nil {
 		return nil, nil, err

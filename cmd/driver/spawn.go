@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/live"
 	"github.com/troupe-project/troupe/actors/sdk"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -96,7 +96,7 @@ func spawn(runtime *live.Node, name string, way link, options Options, program s
 		ExplicitAcknowledgements: options.ExplicitAcknowledgements,
 	}
 	if kept != nil {
-		store, err := open("store", options.adapter(name+"-store", registry.NewAdapter(kept)))
+		store, err := open("store", options.adapter(name+"-store", statestore.NewAdapter(kept)))
 		if err != nil {
 			return nil, nil, err
 		}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-project/troupe/cluster/balancer"
+	"github.com/troupe-project/troupe/cluster/haproxy"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -83,7 +83,7 @@ func TestBlueGreenDeployment(t *testing.T) {
 		return err
 	})
 	only("/web-blue")
-	if page, err := readPageAt(http.DefaultClient, lb.address, "", balancer.PIDsPath); err != nil || len(strings.Fields(page)) < 2 {
+	if page, err := readPageAt(http.DefaultClient, lb.address, "", haproxy.PIDsPath); err != nil || len(strings.Fields(page)) < 2 {
 		t.Errorf("the ids of HAProxy's processes are %q, %v", page, err)
 	}
 	v := visit(t, "127.0.0.1:"+front, "shop.example")

@@ -27,8 +27,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/balancer/haproxytest"
 	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
+	"github.com/troupe-project/troupe/cluster/haproxy/haproxytest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"

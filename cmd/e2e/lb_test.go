@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-project/troupe/cluster/balancer/haproxytest"
+	"github.com/troupe-project/troupe/cluster/haproxy/haproxytest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )

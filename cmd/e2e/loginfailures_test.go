@@ -18,7 +18,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/provider"
+	"github.com/troupe-project/troupe/cluster/openid"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
@@ -33,7 +33,7 @@ func newHTTPClient() *http.Client {
 func proofFor(t *testing.T, from *identityProvider, clientID string) string {
 	t.Helper()
 	const callback, nonce = "http://127.0.0.1/callback", "nonce"
-	config, err := provider.New(from.issuer, clientID, "", "").OAuth(callback)
+	config, err := openid.New(from.issuer, clientID, "", "").OAuth(callback)
 	if err != nil {
 		t.Fatal(err)
 	}

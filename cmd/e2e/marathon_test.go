@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-project/troupe/isolation/csi/csitest"
+	"github.com/troupe-project/troupe/isolation/csitest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -78,7 +78,7 @@ func (c *volumeCluster) backupContains(text string) bool {
 		c.t.Fatal(err)
 	}
 	defer backup.Close()
-	state, err := registry.ReadBackup(backup)
+	state, err := statestore.ReadBackup(backup)
 	if err != nil {
 		c.t.Fatal(err)
 	}

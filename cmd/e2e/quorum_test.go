@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/quorum"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
@@ -46,7 +46,7 @@ func TestMasterLogsMissingQuorum(t *testing.T) {
 func TestMasterWithoutMastersFlag(t *testing.T) {
 	t.Parallel()
 	workDir := processtest.TempDir(t)
-	if err := quorum.Restore(workDir, registry.Backup{}, false); err != nil {
+	if err := quorum.Restore(workDir, statestore.Backup{}, false); err != nil {
 		t.Fatal(err)
 	}
 	got := troupe(t, nil, "master", "--ip=127.0.0.1", "--port=0", "--work_dir="+workDir)

@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/troupe-project/troupe/isolation/csi/csitest"
+	"github.com/troupe-project/troupe/isolation/csitest"
 	"github.com/troupe-project/troupe/isolation/docker/dockertest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cmd/lint/imports"
+	"github.com/troupe-project/troupe/cmd/lint/internal/imports"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -26,7 +26,7 @@ func TestEveryActorChecksItsImage(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join("../../actors", name, "image_test.go")); err != nil {
 			t.Errorf("actors/%s has no image_test.go: write one like that of actors/registrar (or, if it is no actor, name the folder in "+
-				"`around` of cmd/lint/imports/imports.go)", name)
+				"`around` of cmd/lint/internal/imports/imports.go)", name)
 		}
 	}
 }

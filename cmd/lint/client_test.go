@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/tools/go/packages"
 
-	"github.com/troupe-project/troupe/cmd/lint/imports"
+	"github.com/troupe-project/troupe/cmd/lint/internal/imports"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -26,7 +26,7 @@ func TestClientCompiles(t *testing.T) {
 			}
 			hasCommands := false
 			for one := range packages.Postorder(loaded) {
-				hasCommands = hasCommands || strings.HasSuffix(one.PkgPath, "cmd/troupe/internal/apps")
+				hasCommands = hasCommands || strings.HasSuffix(one.PkgPath, "cmd/troupe/internal/commands/app")
 				for _, err := range one.Errors {
 					t.Error(err)
 				}

@@ -11,10 +11,10 @@ package main
 import (
 	"golang.org/x/tools/go/analysis/multichecker"
 
-	"github.com/troupe-project/troupe/cmd/lint/imports"
 	"github.com/troupe-project/troupe/cmd/lint/internal/channels"
+	"github.com/troupe-project/troupe/cmd/lint/internal/imports"
+	"github.com/troupe-project/troupe/cmd/lint/internal/purity"
 	"github.com/troupe-project/troupe/cmd/lint/internal/writes"
-	"github.com/troupe-project/troupe/cmd/lint/purity"
 )
 
 func main() { multichecker.Main(channels.Analyzer, imports.Analyzer, purity.Analyzer, writes.Analyzer) }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/cmd/lint/internal/allowlist"
 )
 
 var repository = os.DirFS("../..")
@@ -43,58 +45,56 @@ func read(t *testing.T, name string) string {
 	return string(content)
 }
 
-// importablePackages returns the first paragraph of the documentation of each package that other modules can import.
-func importablePackages(t *testing.T) map[string]string {
-	t.Helper()
-	found := map[string]string{}
-	for name, text := range goFiles(t) {
-		if strings.HasSuffix(name, "_test.go") || strings.Contains(name, "/internal/") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.PackageClauseOnly|parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if file.Name.Name != "main" {
-			paragraph, _, _ := strings.Cut(file.Doc.Text(), "\n\n")
-			found[path.Dir(name)] += strings.Join(strings.Fields(paragraph), " ")
-		}
-	}
-	return found
-}
-
-// Each importable package must stay compatible permanently, so their number must not grow by accident.
-func TestImportablePackages(t *testing.T) {
-	listed := strings.Fields(read(t, "cmd/lint/testdata/importable.txt"))
-	found := importablePackages(t)
-	for _, name := range slices.Sorted(maps.Keys(found)) {
-		if !slices.Contains(listed, name) {
-			t.Errorf("%s can be imported: move it into an internal folder, or add it to cmd/lint/testdata/importable.txt and docs/frameworks/packages.md", name)
-		}
-	}
-	for _, name := range listed {
-		if _, exists := found[name]; !exists {
-			t.Errorf("%s is listed, but doesn't exist", name)
-		}
-	}
-}
-
 var packageRow = regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\|.*\\| \\[.*\\]\\(\\.\\./\\.\\./(.*)\\) \\|$")
 
-// A package is either in docs/frameworks/packages.md with an example that uses it, or its documentation warns users.
-func TestPackagesForUsers(t *testing.T) {
-	const warning = "It is not meant for use outside Troupe."
-	forUsers := map[string]bool{}
+// packagesForUsers returns the packages in docs/frameworks/packages.md, each with its example.
+func packagesForUsers(t *testing.T) map[string]string {
+	t.Helper()
+	examples := map[string]string{}
 	for _, row := range packageRow.FindAllStringSubmatch(read(t, "docs/frameworks/packages.md"), -1) {
-		name, example := row[1], row[2]
-		forUsers[name] = true
+		examples[row[1]] = row[2]
+	}
+	return examples
+}
+
+func TestPackagesForUsersHaveExamples(t *testing.T) {
+	for name, example := range packagesForUsers(t) {
 		if !strings.Contains(read(t, example), `/troupe/`+name+`"`) {
 			t.Errorf("%s doesn't import %s", example, name)
 		}
 	}
-	for name, paragraph := range importablePackages(t) {
-		if strings.Contains(paragraph, warning) == forUsers[name] {
-			t.Errorf("%s must either be in docs/frameworks/packages.md, or have %q in the first paragraph of its documentation", name, warning)
+}
+
+// notInternal contains the packages that keep their place although they could be internal, each with the reason.
+var notInternal = map[string]string{
+	"actors/executor":                    "an actor, beside the others",
+	"actors/framework/examples":          "only documentation and tests",
+	"cmd/e2e":                            "only tests",
+	"cmd/e2e/marathon":                   "only tests",
+	"messages/mesos/v1/resourceprovider": "a part of the Mesos API",
+}
+
+// A package is internal unless it is meant for users, or another top-level folder imports it.
+func TestPackagesAreInternalWherePossible(t *testing.T) {
+	topLevel := func(name string) string { return strings.Split(name, "/")[0] }
+	importable, shared := map[string]bool{}, map[string]bool{}
+	for name, text := range goFiles(t) {
+		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.HasSuffix(name, "_test.go") && !strings.Contains(name, "/internal/") && file.Name.Name != "main" {
+			importable[path.Dir(name)] = true
+		}
+		for _, spec := range file.Imports {
+			imported := strings.TrimPrefix(strings.Trim(spec.Path.Value, `"`), allowlist.Module)
+			shared[imported] = shared[imported] || topLevel(imported) != topLevel(name)
+		}
+	}
+	forUsers := packagesForUsers(t)
+	for _, name := range slices.Sorted(maps.Keys(importable)) {
+		if !shared[name] && forUsers[name] == "" && notInternal[name] == "" {
+			t.Errorf("%s can be imported: move it into an internal folder, or add it to docs/frameworks/packages.md", name)
 		}
 	}
 }

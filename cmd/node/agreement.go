@@ -8,7 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/election"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -23,7 +23,7 @@ type agreement interface {
 	join(ctx context.Context, candidate *mesos.MasterInfo, log zerolog.Logger) *election.Group
 	// openRegistry takes over the registry for the leader of this epoch. Previous leaders can then no longer write to
 	// it.
-	openRegistry(ctx context.Context, options MasterOptions, epoch uint64) (registry.Store, func() error, error)
+	openRegistry(ctx context.Context, options MasterOptions, epoch uint64) (statestore.Store, func() error, error)
 	// leaderlessReason returns why no master can lead; empty: one of them can.
 	leaderlessReason(now election.Status) string
 	// otherMasters returns other masters to query, in the format of the tools' flag --master, if this master can't
@@ -67,10 +67,10 @@ func (e *Election) join(ctx context.Context, candidate *mesos.MasterInfo, log ze
 	})
 }
 
-func (e *Election) openRegistry(ctx context.Context, options MasterOptions, epoch uint64) (registry.Store, func() error, error) {
+func (e *Election) openRegistry(ctx context.Context, options MasterOptions, epoch uint64) (statestore.Store, func() error, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(options.Registrar.GetFetchTimeoutNanos()))
 	defer cancel()
-	return registry.TakeOver(ctx, e.Ensemble, e.SessionTimeout, epoch, options.Log)
+	return statestore.TakeOver(ctx, e.Ensemble, e.SessionTimeout, epoch, options.Log)
 }
 
 func (e *Election) members(ctx context.Context) (*local.QuorumShown, error) {

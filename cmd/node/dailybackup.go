@@ -12,8 +12,8 @@ import (
 
 	quorumactor "github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/cluster/quorum"
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cmd/internal/backupfile"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/text"
@@ -26,7 +26,7 @@ type dailyBackups struct {
 	// keep counts files, not days, so that a master that was stopped for a week still has its backups.
 	keep int
 	// read returns the present state, or errNoState.
-	read    func(context.Context) (registry.Backup, error)
+	read    func(context.Context) (statestore.Backup, error)
 	failure atomic.Pointer[error]
 }
 
@@ -41,7 +41,7 @@ func (f *front) dailyBackups() *dailyBackups {
 
 // storedState returns what `troupe backup --only_masters` would save. Each member of a quorum has it in its log. Otherwise
 // only the leader can read it.
-func (f *front) storedState(ctx context.Context) (backup registry.Backup, err error) {
+func (f *front) storedState(ctx context.Context) (backup statestore.Backup, err error) {
 	runtime := f.node.runtime
 	if _, hasLog := f.agreement.(*ownQuorum); hasLog {
 		backup, err = quorum.ReadRunning(f.options.WorkDir, quorumactor.Contents)

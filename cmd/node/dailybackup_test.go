@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
 func TestDailyBackupsAreCounted(t *testing.T) {
 	var failure error
-	backups := &dailyBackups{directory: t.TempDir(), keep: 2, read: func(context.Context) (registry.Backup, error) {
-		return registry.Backup{Header: &local.BackupHeader{}}, failure
+	backups := &dailyBackups{directory: t.TempDir(), keep: 2, read: func(context.Context) (statestore.Backup, error) {
+		return statestore.Backup{Header: &local.BackupHeader{}}, failure
 	}}
 	if err := os.WriteFile(filepath.Join(backups.directory, "0-own.backup"), nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -17,8 +17,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/invitation"
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cmd/internal/hostrecord"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -90,7 +90,7 @@ func (h *joinedHosts) synchronize(ctx context.Context) {
 
 // reading returns a store that passes the list to this master when the registrar reads it. A new leader thus knows all
 // revocations before it admits an agent.
-func (h *joinedHosts) reading(t *term, store registry.Store) registry.Store {
+func (h *joinedHosts) reading(t *term, store statestore.Store) statestore.Store {
 	if h == nil {
 		return store
 	}
@@ -99,7 +99,7 @@ func (h *joinedHosts) reading(t *term, store registry.Store) registry.Store {
 }
 
 type hostsReader struct {
-	store registry.Store
+	store statestore.Store
 	hosts *joinedHosts
 }
 

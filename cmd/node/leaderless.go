@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/predecessor"
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -86,7 +86,7 @@ func (e *Election) checkRegistry(ctx context.Context, leader *mesos.MasterInfo, 
 		return // ctx has ended.
 	}
 	defer session.Close()
-	led, exists, err := registry.WasLed(session, e.Ensemble)
+	led, exists, err := statestore.WasLed(session, e.Ensemble)
 	state := "is empty"
 	switch {
 	case err != nil:

@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cluster/libprocess"
-	"github.com/troupe-project/troupe/cluster/provider"
+	"github.com/troupe-project/troupe/cluster/openid"
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -52,7 +52,7 @@ type MasterOptions struct {
 	// MaxSubscribers is the maximum number of concurrent subscribers to the cluster's events.
 	MaxSubscribers uint32
 	// Provider authenticates users of the HTTP API; nil: there are only credentials.
-	Provider *provider.Provider
+	Provider *openid.Provider
 	// ServicePrincipals are the principals of frameworks whose APIs are available in the master's.
 	ServicePrincipals []string
 	// SecretKeys protect the stored secrets.

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/agent"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/isolation/fetch"
 	"github.com/troupe-project/troupe/messages/local"
@@ -41,14 +41,14 @@ func timerDelays(timers *metrics.MasterTimers) func(actors.Message, time.Duratio
 
 // timedStore measures the response times and the size of a registry.
 type timedStore struct {
-	store  registry.Store
+	store  statestore.Store
 	timers *metrics.MasterTimers
 	sizes  map[string]int // of the entries
 	total  *atomic.Int64
 	read   *atomic.Bool
 }
 
-func (f *front) timedStore(store registry.Store) registry.Store {
+func (f *front) timedStore(store statestore.Store) statestore.Store {
 	f.registry.Store(0)
 	f.registryRead.Store(false)
 	return &timedStore{store: store, timers: f.timers, sizes: map[string]int{}, total: &f.registry, read: &f.registryRead}

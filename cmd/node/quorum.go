@@ -17,7 +17,7 @@ import (
 	quorumactor "github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/quorum"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/local"
@@ -36,7 +36,7 @@ type Quorum struct {
 	// Principal is the principal as which all masters authenticate; empty: a certificate suffices, or nothing is
 	// required.
 	Principal string
-	// Remember, if it is set, receives the sorted members after they have changed. It is not meant for use outside Troupe.
+	// Remember, if it is set, receives the sorted members after they have changed.
 	Remember func(members []string) error
 }
 
@@ -167,7 +167,7 @@ func (q *ownQuorum) join(ctx context.Context, candidate *mesos.MasterInfo, _ zer
 	return q.Join(ctx, candidate)
 }
 
-func (q *ownQuorum) openRegistry(_ context.Context, options MasterOptions, epoch uint64) (registry.Store, func() error, error) {
+func (q *ownQuorum) openRegistry(_ context.Context, options MasterOptions, epoch uint64) (statestore.Store, func() error, error) {
 	store, closeStore := q.Registry(epoch, time.Duration(options.Registrar.GetFetchTimeoutNanos()))
 	return store, closeStore, nil
 }

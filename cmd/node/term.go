@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/cluster/election"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -54,7 +54,7 @@ func (t *term) begin(ctx context.Context, options MasterOptions, info *mesos.Mas
 	t.closers = append(t.closers, closeStore)
 	config := &local.TermConfig{Registrar: options.Registrar, Allocator: options.Allocator, Master: proto.CloneOf(options.Master)}
 	config.Master.Info, config.Master.Cluster = info, options.Flags["cluster"]
-	if config.StorePid, err = t.open("registry-store", registry.NewAdapter(front.hosts.reading(t, front.timedStore(store)))); err != nil {
+	if config.StorePid, err = t.open("registry-store", statestore.NewAdapter(front.hosts.reading(t, front.timedStore(store)))); err != nil {
 		return err
 	}
 	if config.ViewPid, err = front.lead(t); err != nil {
@@ -158,12 +158,12 @@ func (t *term) end() {
 
 // openRegistry opens the configured registry: in memory, in a file if this is the only master, or that of the
 // agreement.
-func (n *Node) openRegistry(ctx context.Context, options MasterOptions, epoch uint64) (registry.Store, func() error, error) {
+func (n *Node) openRegistry(ctx context.Context, options MasterOptions, epoch uint64) (statestore.Store, func() error, error) {
 	switch {
 	case options.WorkDir == "":
-		return registry.NewMemory(), func() error { return nil }, nil
+		return statestore.NewMemory(), func() error { return nil }, nil
 	case n.front.agreement == nil:
-		file, err := registry.OpenFile(options.WorkDir)
+		file, err := statestore.OpenFile(options.WorkDir)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/balancer/haproxytest"
 	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
+	"github.com/troupe-project/troupe/cluster/haproxy/haproxytest"
 )
 
 // One command starts troupe-lb, on the first host and on one that has joined. It runs without root, can't read the

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/isolation/gpu/nvml"
 	"github.com/troupe-project/troupe/messages/version"
 )

@@ -110,7 +110,7 @@ func (r release) path(suffix string) string {
 
 func (r release) build() error {
 	// The toolchain's own record of the commit would depend on the tags and the kind of the clone.
-	const cli = "github.com/troupe-project/troupe/cmd/troupe/cli"
+	const cli = "github.com/troupe-project/troupe/cmd/internal/cli"
 	linker := fmt.Sprintf("-ldflags=-s -w -X %s.releaseCommit=%s -X %[1]s.releaseTime=%[3]s", cli, r.commit, r.date.Format(time.RFC3339))
 	var linux []program
 	var binaries []string

@@ -1,5 +1,5 @@
 // Package cgroups limits and measures containers with Linux control groups. It supports cgroup v1 and v2 and uses the
-// version that is mounted on the host. It is not meant for use outside Troupe.
+// version that is mounted on the host.
 //
 // Each constructor returns an isolator for container.Options:
 //

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/command"
 	"github.com/troupe-project/troupe/messages/local"
 )
 

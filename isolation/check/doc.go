@@ -1,6 +1,6 @@
 // Package check runs the probes of checks and health checks. Each RunCheck message (messages/local/containers.proto)
 // runs one probe and returns its raw result. The executor that sent it interprets the result and schedules the next
-// probe. It is not meant for use outside Troupe.
+// probe.
 //
 //	result := check.Run(ctx, &local.RunCheck{Tcp: &local.TCPProbe{Host: &host, Port: &port}, TimeoutNanos: &timeout})
 //	if result.GetTcpConnected() { ... }

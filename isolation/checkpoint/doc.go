@@ -1,6 +1,5 @@
 // Package checkpoint stores the state that an agent needs after a restart: its ID, its frameworks, executors and tasks,
-// and unacknowledged status updates. The layout of files below --work_dir is the one of Mesos (paths.go). It is not
-// meant for use outside Troupe.
+// and unacknowledged status updates. The layout of files below --work_dir is the one of Mesos (paths.go).
 //
 //	store, err := checkpoint.Open(workDir, log)
 //	...

@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
-	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/internal/command"
 	"github.com/troupe-project/troupe/isolation/process"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/local"

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/command"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"

@@ -69,7 +69,7 @@ func (ct *container) attachVolumes() error {
 	return nil
 }
 
-// Processes returns a container and its nested ones, as far as they are running. It is not meant for use outside Troupe.
+// Processes returns a container and its nested ones, as far as they are running.
 func (c *Containerizer) Processes(id *mesos.ContainerID) (found []freeze.Container) {
 	c.mu.Lock()
 	all := append(c.nested(Key(id)), c.containers[Key(id)])

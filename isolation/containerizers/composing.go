@@ -1,4 +1,4 @@
-// Package containerizers combines the containerizers of an agent. It is not meant for use outside Troupe. Containers of
+// Package containerizers combines the containerizers of an agent. Containers of
 // the type DOCKER run in a Docker engine, and all others in the Mesos containerizer. The agent uses the result like a
 // single containerizer:
 //

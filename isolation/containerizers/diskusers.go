@@ -9,7 +9,7 @@ import (
 )
 
 // DiskUsers returns the directories of containers, sandboxes and images, by a name for messages. The tasks of an app or job share
-// their names. sandboxes yields directories with the IDs of their executors. It is not meant for use outside Troupe.
+// their names. sandboxes yields directories with the IDs of their executors.
 func (s *Composing) DiskUsers(sandboxes iter.Seq2[string, string]) map[string][]string {
 	users := map[string][]string{}
 	add := func(kind, task string, directories ...string) {

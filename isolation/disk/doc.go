@@ -1,4 +1,4 @@
-// Package disk limits the disk space of containers. It is not meant for use outside Troupe. It has two isolators:
+// Package disk limits the disk space of containers. It has two isolators:
 //
 //   - disk/du measures the files periodically, like du(1), on any file system. A container can exceed its limit until
 //     the next measurement.

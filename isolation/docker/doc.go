@@ -1,6 +1,6 @@
 // Package docker is the Docker containerizer. It runs containers of the type DOCKER through the API of a Docker engine,
 // and offers the same methods and guarantees as package container: every launch gets one response, and the end of every
-// launched container is reported once. It is not meant for use outside Troupe.
+// launched container is reported once.
 //
 //	containerizer, err := docker.New(docker.Options{Socket: "/var/run/docker.sock", WorkDir: workDir, RuntimeDir: runtimeDir})
 //

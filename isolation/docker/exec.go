@@ -15,8 +15,8 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/command"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"

@@ -104,7 +104,7 @@ func (ct *dockerContainer) fill(root *os.Root, path string, options *client.Cont
 	}))
 }
 
-// Processes returns a container if it is running. It is not meant for use outside Troupe.
+// Processes returns a container if it is running.
 func (c *Containerizer) Processes(id *mesos.ContainerID) []freeze.Container {
 	ct := c.find(id)
 	if ct == nil || !ct.isRunning() || ct.state.PID == 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/client"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/command"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/isolation/internal/stdin"
 	"github.com/troupe-project/troupe/messages/mesos/v1"

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/troupe-project/troupe/isolation/download"
+	"github.com/troupe-project/troupe/isolation/internal/download"
 )
 
 // errCacheFull means that the cache has no space for a file, because the file is too large or other entries are in use.

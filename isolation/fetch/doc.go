@@ -1,5 +1,4 @@
-// Package fetch downloads the URIs of a command into its sandbox before the command runs. It is not meant for use
-// outside Troupe.
+// Package fetch downloads the URIs of a command into its sandbox before the command runs.
 //
 //	fetcher, err := fetch.New(fetch.Options{CacheDir: dir, CacheSize: 2 << 30, StallTimeout: time.Minute})
 //	...

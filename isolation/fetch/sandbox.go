@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/troupe-project/troupe/isolation/download"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/download"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/shim"
-	"github.com/troupe-project/troupe/isolation/csi"
+	"github.com/troupe-project/troupe/isolation/internal/csi"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 

@@ -1,6 +1,6 @@
 // Package filesystem contains the isolators that control which files a container sees: filesystem/linux mounts images
 // and volumes, docker/runtime applies the configuration of an image, and docker/volume mounts volumes of Docker volume
-// plugins. It is not meant for use outside Troupe.
+// plugins.
 //
 // The containerizer determines the sources of volumes and adds them to the launch (isolation/container/volume.go). The
 // container's first process mounts them in its own mount namespace, which the kernel removes with the container. The

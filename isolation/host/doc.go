@@ -1,4 +1,3 @@
 // Package host provides information about the agent's machine: its resources, host name, users and cgroups. It also
-// opens files with the permissions of a user, replaces files atomically and locks directories. It is not meant for use
-// outside Troupe.
+// opens files with the permissions of a user, replaces files atomically and locks directories.
 package host

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/troupe-project/troupe/isolation/download"
+	"github.com/troupe-project/troupe/isolation/internal/download"
 	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"

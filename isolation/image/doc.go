@@ -1,5 +1,4 @@
-// Package image provides the root file systems of containers from Docker and OCI images. It doesn't need Docker. It is
-// not meant for use outside Troupe.
+// Package image provides the root file systems of containers from Docker and OCI images. It doesn't need Docker.
 //
 //	store, err := image.Open(image.Options{Dir: "/var/lib/mesos/store/docker"})
 //	...

@@ -15,7 +15,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-project/troupe/isolation/download"
+	"github.com/troupe-project/troupe/isolation/internal/download"
 )
 
 // unpack unpacks a layer to a temporary directory, verifies its digest, and renames it into place.

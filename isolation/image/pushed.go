@@ -22,7 +22,7 @@ import (
 	"github.com/troupe-project/troupe/messages/images"
 )
 
-// Masters is the registry of the images that were pushed to the cluster. It is not meant for use outside Troupe.
+// Masters is the registry of the images that were pushed to the cluster.
 //
 // Its transport can read the images of all groups, so no pull from another registry may use it, not even after a redirect.
 type Masters struct{ registry registry }

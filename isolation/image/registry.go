@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/rs/zerolog"
 
-	"github.com/troupe-project/troupe/isolation/download"
+	"github.com/troupe-project/troupe/isolation/internal/download"
 	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
 	"github.com/troupe-project/troupe/messages/images"
 )

@@ -169,7 +169,7 @@ const (
 	removedFolder     = "removed"
 )
 
-// LayersDirectory returns the directory with the files of all images. It is not meant for use outside Troupe.
+// LayersDirectory returns the directory with the files of all images.
 func (s *Store) LayersDirectory() string { return s.path(layersFolder) }
 
 func (s *Store) path(elements ...string) string {

@@ -1,5 +1,5 @@
 // Package inside accesses the network and the files of running containers from the agent. The containers need no program
-// for this. It is not meant for use outside Troupe.
+// for this.
 package inside
 
 import (

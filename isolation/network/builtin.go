@@ -19,7 +19,7 @@ import (
 	current "github.com/containernetworking/cni/pkg/types/100"
 
 	"github.com/troupe-project/troupe/isolation/container"
-	"github.com/troupe-project/troupe/isolation/network/bridge"
+	"github.com/troupe-project/troupe/isolation/network/internal/bridge"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/isolation/network/internal/resolvconf"
 	"github.com/troupe-project/troupe/messages/routing"

@@ -1,7 +1,6 @@
 // Package network contains the network isolators. The isolator network/cni connects containers to networks with plugins
 // of the Container Network Interface (cni.go). The isolator network/ports restricts containers on the host network to
 // their assigned ports (ports.go). A Guard filters the packets of confined containers and private ports (guard.go).
-// It is not meant for use outside Troupe.
 //
 // Every container that joins a network has a directory with its ID, at the same place as in Mesos:
 //

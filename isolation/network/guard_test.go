@@ -19,7 +19,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
-	"github.com/troupe-project/troupe/isolation/network/bridge"
+	"github.com/troupe-project/troupe/isolation/network/internal/bridge"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/network/router/routertest"

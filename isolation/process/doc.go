@@ -1,5 +1,4 @@
-// Package process reads information about processes from /proc: their descendants, start times and resource usage. It
-// is not meant for use outside Troupe.
+// Package process reads information about processes from /proc: their descendants, start times and resource usage.
 //
 // The kernel reuses process IDs. Together with the start time and the boot ID, a process ID identifies one process
 // permanently. Recovery compares all three before it sends a signal.

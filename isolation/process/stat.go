@@ -4,7 +4,7 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 // TicksPerSecond is the number of clock ticks per second in /proc. It is 100 on all architectures.

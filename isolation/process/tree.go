@@ -4,7 +4,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 // Table contains all processes of the host. It isn't an atomic snapshot, so processes that are created while it is read

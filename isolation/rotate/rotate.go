@@ -1,5 +1,5 @@
 // Package rotate writes the output of tasks to files of limited size. When the file stdout is full, it becomes
-// stdout.1, stdout.1 becomes stdout.2, and so on. The oldest file is removed. It is not meant for use outside Troupe.
+// stdout.1, stdout.1 becomes stdout.2, and so on. The oldest file is removed.
 //
 // Shims import this package, which therefore imports almost nothing; see package shim. It also allocates no memory
 // after New, because shims run without garbage collection.
@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 // Limits are the limits of an output file.

@@ -1,6 +1,5 @@
 // Package tasklinks maintains links to the output of tasks, for log collectors: DIR/APP/TASK/stdout.log and stderr.log.
 // Collectors find the files by a pattern, and get the names of app and task from the path. Rotated files have no links.
-// It is not meant for use outside Troupe.
 package tasklinks
 
 import (

@@ -1,6 +1,6 @@
 // Package volume maps persistent volumes to their directories on the agent's host. Package checkpoint creates and
 // removes these directories, and package container links them into sandboxes. Mounts fills, backs up and restores
-// the volumes to which containers refer. It is not meant for use outside Troupe.
+// the volumes to which containers refer.
 package volume
 
 import (

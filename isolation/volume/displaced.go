@@ -41,8 +41,7 @@ func (m *Mounts) noteFolder(id, directory string) error {
 	return os.WriteFile(m.folderNote(id), []byte(folderID(directory)), 0o600)
 }
 
-// CheckFolder invalidates the record of a named volume if a running container has another folder than the agent finds. It is not meant
-// for use outside Troupe.
+// CheckFolder invalidates the record of a named volume if a running container has another folder than the agent finds.
 func (m *Mounts) CheckFolder(id, directory string) error {
 	if !m.tryLock(id) { // The next call checks it.
 		return nil

@@ -15,7 +15,7 @@ import (
 )
 
 // Fill is like Restore for files that another program writes. write gets an empty directory, and creates the volume's root in
-// it under the name folder. size is that of the files in bytes. It is not meant for use outside Troupe.
+// it under the name folder. size is that of the files in bytes.
 func (m *Mounts) Fill(ctx context.Context, id, folder string, size int64, hostnames []byte, write func(directory string) error) error {
 	return m.alone(ctx, id, func(directory string, r *resources.Resource, filled bool) error {
 		switch limit := namedvolume.SizeOf(r); {
@@ -65,8 +65,7 @@ func (m *Mounts) predecessor(r *resources.Resource) (id string) {
 	return id
 }
 
-// CheckReplacement returns an error unless Fill would have room for files of a size after the deletion of a volume. It is not meant
-// for use outside Troupe.
+// CheckReplacement returns an error unless Fill would have room for files of a size after the deletion of a volume.
 func (m *Mounts) CheckReplacement(ctx context.Context, id string, size int64) error {
 	directory, _, err := m.Find(ctx, id)
 	if err != nil {

@@ -105,7 +105,7 @@ func (m *Mounts) Hostname(ctx context.Context, info *mesos.ContainerInfo) (hostn
 }
 
 // KeptHostnames returns the stored names in the named volumes among those of an agent. It omits damaged files, which fail the next
-// launch. It is not meant for use outside Troupe.
+// launch.
 func KeptHostnames(byDirectory map[string]*resources.Resource) (all []*local.KeptHostname) {
 	for directory, r := range byDirectory {
 		if !namedvolume.Reserved(r) {

@@ -131,7 +131,7 @@ func writeRecord(directory string, r *wire.DiskRecord, isFirst bool) error {
 }
 
 // SyncRecords applies changes to the records of the named volumes among those of an agent, and returns what is on disk
-// afterwards. It skips a change if the record is not the expected one. It is not meant for use outside Troupe.
+// afterwards. It skips a change if the record is not the expected one.
 func SyncRecords(byDirectory map[string]*resources.Resource, changes []*wire.RecordChange) (all []*wire.FoundVolume) {
 	for directory, r := range byDirectory {
 		if !namedvolume.Reserved(r) {

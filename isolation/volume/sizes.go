@@ -8,8 +8,7 @@ import (
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
-// Sizes returns the disk space of the named volumes in bytes, by persistence ID. It omits those that it can't read. It is not
-// meant for use outside Troupe.
+// Sizes returns the disk space of the named volumes in bytes, by persistence ID. It omits those that it can't read.
 func (m *Mounts) Sizes(ctx context.Context) (map[string]int64, error) {
 	all, err := m.Volumes()
 	sizes := map[string]int64{}

@@ -47,7 +47,7 @@ type blockSum struct {
 	hash   [2]uint64
 }
 
-// Sender remembers what the target of a move has received. Calls must not overlap. It is not meant for use outside Troupe.
+// Sender remembers what the target of a move has received. Calls must not overlap.
 type Sender struct {
 	Volumes *Mounts
 

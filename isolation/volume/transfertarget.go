@@ -30,7 +30,7 @@ const maxFrame = 16 << 20
 var errFrame = errors.New("the source has sent invalid data")
 
 // Receiver fills a new volume with the passes of a Sender. The files appear together, after the last pass is on disk. Calls must not
-// overlap. It is not meant for use outside Troupe.
+// overlap.
 type Receiver struct {
 	Volumes *Mounts
 	// Completed is the ID of the previous pass, if it has succeeded.

@@ -31,7 +31,7 @@ const (
 	usageFormat      = 1
 )
 
-// Usage measures the persistent volumes of an agent, and reports those that exceed their size. It is not meant for use outside Troupe.
+// Usage measures the persistent volumes of an agent, and reports those that exceed their size.
 type Usage struct {
 	// Others returns the directories of the other users of the disks, by their names in Largest. It can be set before Run.
 	Others func() map[string][]string

@@ -6,8 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Versions identifies the content of the regular files in a copy. It is only valid in the process that has made the copy, and is not
-// meant for use outside Troupe.
+// Versions identifies the content of the regular files in a copy. It is only valid in the process that has made the copy.
 //
 // A backup program skips the files whose inodes and times are the same as before, but all inodes of a copy are new. Versions shows
 // whether the remaining attributes are enough.

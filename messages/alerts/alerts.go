@@ -1,5 +1,4 @@
-// Package alerts contains the messages with which a master notifies people of problems. It is not meant for use outside
-// Troupe.
+// Package alerts contains the messages with which a master notifies people of problems.
 package alerts
 
 import "strings"

@@ -1,5 +1,4 @@
-// Package batch contains the messages of the batch queue, and the formats that the queue and its clients share. It is not
-// meant for use outside Troupe.
+// Package batch contains the messages of the batch queue, and the formats that the queue and its clients share.
 package batch
 
 import (

@@ -1,5 +1,5 @@
 // Package calls validates calls of Mesos' APIs, as far as this is possible without further context. HTTP gateways and
-// actors both use it, so that the same mistake results in the same error. It is not meant for use outside Troupe.
+// actors both use it, so that the same mistake results in the same error.
 package calls
 
 import (

@@ -1,2 +1,2 @@
-// Package chronos defines the jobs, calls and stored records of Chronos. It is not meant for use outside Troupe.
+// Package chronos defines the jobs, calls and stored records of Chronos.
 package chronos

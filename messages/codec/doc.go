@@ -1,5 +1,4 @@
-// Package codec converts messages to the formats used by Mesos clients and people. It is not meant for use outside
-// Troupe.
+// Package codec converts messages to the formats used by Mesos clients and people.
 //
 //   - Mesos' JSON, which differs from protojson: proto field names, 64-bit integers as numbers, declared defaults are
 //     printed, and numbers and booleans are accepted as strings (AppendJSON, MarshalJSON, UnmarshalJSON).

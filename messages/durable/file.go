@@ -1,4 +1,4 @@
-// Package durable writes files that survive a power cut. It is not meant for use outside Troupe.
+// Package durable writes files that survive a power cut.
 //
 //	err := durable.WriteFile(path, key, 0o600)
 //	err = durable.File{Path: path, Mode: 0o600, FolderMode: 0o700, Existing: durable.Refuse}.Stream(save)

@@ -1,5 +1,5 @@
 // Package egress is the policy for requests that a daemon makes to an address that a limited user has chosen, such as the
-// registry in the name of an image. It is not meant for use outside Troupe.
+// registry in the name of an image.
 //
 //	client := http.Client{Transport: policy.Transport(base)}
 //

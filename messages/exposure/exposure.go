@@ -1,5 +1,5 @@
 // Package exposure finds the inputs through which a deployer could gain access to a host. Deployers can't change an unconfined task, but
-// the secrets, volumes and pushed images of their group can make it act for them. It is not meant for use outside Troupe.
+// the secrets, volumes and pushed images of their group can make it act for them.
 //
 //	err := exposure.Check(exposure.ChangesOf(request), []exposure.Workload{exposure.OfApp(app)})
 package exposure

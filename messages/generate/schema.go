@@ -17,7 +17,7 @@ import (
 
 // schemaFile is the JSON Schema for the files of `troupe apply`. `troupe explain` and docs/reference/definitions.md have the same
 // texts.
-const schemaFile = "cmd/troupe/apply/schema.json"
+const schemaFile = "cmd/troupe/internal/commands/apply/schema.json"
 
 // internalFields are fields of definitions that clients can't set.
 var internalFields = map[protoreflect.FullName]bool{

@@ -1,5 +1,4 @@
-// Package headroom sets disk space aside, so that daemons can start on a full disk and store the deletions that free it. It is not
-// meant for use outside Troupe.
+// Package headroom sets disk space aside, so that daemons can start on a full disk and store the deletions that free it.
 //
 // Extend serves a file that grows. No other program can take that space. A Reserve serves changes that create files:
 //

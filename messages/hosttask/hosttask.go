@@ -1,5 +1,5 @@
 // Package hosttask contains what frameworks, masters and agents share about tasks that run for a person on the hosts' file system.
-// It is not meant for use outside Troupe. Frameworks call framework.OnHosts.
+// Frameworks call framework.OnHosts.
 //
 // Such a task has a submitter, who alone with the admins of / can enter it and read its files. It gains no privileges, and it
 // stops when its host has lost the masters. The task of a submitter who is not an admin of / is also restricted: it needs an ordinary

@@ -1,5 +1,4 @@
-// Package images contains the names of the images that masters store, and the JSON of their API. It is not meant for use
-// outside Troupe.
+// Package images contains the names of the images that masters store, and the JSON of their API.
 //
 //	name, err := images.Parse("troupe.internal/shop/web:42")
 //	images.Group(name.Repository) // "/shop"

@@ -1,5 +1,4 @@
-// Package logfile defines the file format of a master's quorum log. Masters and simulated disks both use it. It is part of
-// Troupe's implementation. It is not meant for use outside Troupe.
+// Package logfile defines the file format of a master's quorum log. Masters and simulated disks both use it.
 //
 // A file consists of Magic and records. A record contains the length of its content, the checksum of the content, the
 // checksum of these two numbers, and the content, which is a local.WriteQuorumLog. Each number is a little-endian

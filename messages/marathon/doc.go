@@ -1,3 +1,2 @@
-// Package marathon defines the apps, pods, calls, events and stored records of Marathon. It is not meant for use
-// outside Troupe.
+// Package marathon defines the apps, pods, calls, events and stored records of Marathon.
 package marathon

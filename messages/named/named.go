@@ -1,6 +1,6 @@
 // Package named manages extensions that are compiled into a program and selected by name with a flag: authenticators,
 // container loggers, hooks. They replace the modules of Mesos. Each is a Go package that registers itself in its init
-// function. It is not meant for use outside Troupe.
+// function.
 package named
 
 import (

@@ -1,4 +1,4 @@
-// Package namedvolume describes named volumes in the messages of Mesos. It is not meant for use outside Troupe.
+// Package namedvolume describes named volumes in the messages of Mesos.
 //
 // A named volume is a persistent volume whose reservation has a Label. No task holds it as a resource, so tasks of any
 // role and framework can use it. They refer to it with a Mount, which the agent resolves to the volume's directory.
@@ -260,8 +260,7 @@ func Add(container *mesos.ContainerInfo, volume *mesos.Volume) {
 }
 
 // HoldTime returns how long the master may wait for a change before it responds to a request; 0 if it responds immediately. The
-// framework then sends one that isn't held, which covers lost messages and changes that only depend on time. It is not meant for use
-// outside Troupe.
+// framework then sends one that isn't held, which covers lost messages and changes that only depend on time.
 func HoldTime(request *wire.SyncVolumes) time.Duration {
 	if request.GetKnownRevision() == 0 || len(request.GetManaged().GetChanges()) > 0 {
 		return 0

@@ -1,5 +1,4 @@
 // Package offers reads messages that contain many offers or allocations. docs/frameworks/architecture.md explains their purpose.
-// It is not meant for use outside Troupe.
 package offers
 
 import (

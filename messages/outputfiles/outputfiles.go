@@ -1,5 +1,4 @@
-// Package outputfiles defines the files with the output of tasks, which container loggers write and agents read. It is
-// not meant for use outside Troupe.
+// Package outputfiles defines the files with the output of tasks, which container loggers write and agents read.
 package outputfiles
 
 import "unsafe"

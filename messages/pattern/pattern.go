@@ -1,5 +1,5 @@
 // Package pattern compiles regular expressions on first use. Package-level variables would be compiled at every start
-// of the program and slow down all commands. It is not meant for use outside Troupe.
+// of the program and slow down all commands.
 package pattern
 
 import (

@@ -1,5 +1,5 @@
 // Package porttable contains the table of hosts and ports from which agents derive the packet filters of containers. The leading
-// master has all of it, and each agent the part that it has subscribed to. It is not meant for use outside Troupe.
+// master has all of it, and each agent the part that it has subscribed to.
 //
 //	var table porttable.Table
 //	table.Receive(msg)

@@ -1,5 +1,5 @@
 // Package routing contains the table of the network "troupe", which the master distributes to the routers of all
-// agents, and the rules for its addresses, names and groups. It is not meant for use outside Troupe.
+// agents, and the rules for its addresses, names and groups.
 //
 //	var table routing.Table
 //	table.Apply(change)

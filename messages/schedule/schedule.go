@@ -1,5 +1,4 @@
-// Package schedule parses schedules and calculates their runs. All functions are deterministic. It is not meant for use
-// outside Troupe.
+// Package schedule parses schedules and calculates their runs. All functions are deterministic.
 //
 // A schedule is an ISO 8601 repeating interval, as in Chronos, or a cron expression:
 //

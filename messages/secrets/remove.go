@@ -1,6 +1,5 @@
 // Package secrets contains the rules for secrets and configuration files that frameworks, masters and agents share: names,
-// scope and labels. It also removes values from messages that are stored or shown. It is not meant for use outside
-// Troupe.
+// scope and labels. It also removes values from messages that are stored or shown.
 package secrets
 
 import (

@@ -1,4 +1,4 @@
-// Package service identifies Marathon, Chronos and the batch queue among the frameworks. It is not meant for use outside Troupe.
+// Package service identifies Marathon, Chronos and the batch queue among the frameworks.
 //
 //	service.Declare(info, service.Marathon) // in the scheduler
 //	kind := service.ClaimedKind(info)       // in a master or a client

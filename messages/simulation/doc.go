@@ -1,3 +1,2 @@
-// Package simulation defines the messages between the parts of a simulated cluster. It is not meant for use outside
-// Troupe.
+// Package simulation defines the messages between the parts of a simulated cluster.
 package simulation

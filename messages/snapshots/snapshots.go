@@ -1,5 +1,4 @@
-// Package snapshots contains the messages with which a cluster saves its volumes and its state in a repository of restic. It
-// is not meant for use outside Troupe.
+// Package snapshots contains the messages with which a cluster saves its volumes and its state in a repository of restic.
 package snapshots
 
 import (

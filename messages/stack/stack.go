@@ -1,4 +1,4 @@
-// Package stack optimizes goroutines that handle only a few messages. It is not meant for use outside Troupe.
+// Package stack optimizes goroutines that handle only a few messages.
 package stack
 
 import "runtime"

@@ -1,6 +1,6 @@
 // Package text reads text files regardless of the editor that wrote them: with or without a byte-order mark, in UTF-8
 // or UTF-16, and with the line endings of Windows, Linux or classic Mac OS. All text files that Troupe reads use this
-// package. It is not meant for use outside Troupe.
+// package.
 package text
 
 import (

@@ -1,2 +1,2 @@
-// Package trace defines the format of recordings. It is not meant for use outside Troupe.
+// Package trace defines the format of recordings.
 package trace

@@ -1,5 +1,5 @@
 // Package units parses and formats quantities in flags and messages of Mesos: durations ("15secs"), sizes ("2GB") and
-// percentages ("100%"). It is not meant for use outside Troupe.
+// percentages ("100%").
 //
 // The output has the format of Mesos: a number, immediately followed by the largest unit that divides the value. The input can also have other unambiguous formats: "512 mb", "2G", "5 minutes".
 package units

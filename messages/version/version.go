@@ -1,4 +1,4 @@
-// Package version holds the version number of Troupe. It is not meant for use outside Troupe.
+// Package version holds the version number of Troupe.
 //
 // `troupe version`, the packages and the container image take their version from here.
 //

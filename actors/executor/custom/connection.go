@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/executor/report"
+	"github.com/troupe-project/troupe/actors/executor/internal/report"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"

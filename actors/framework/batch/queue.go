@@ -1,5 +1,4 @@
-// Package batch is the queue behind `troupe batch`. It runs jobs, arrays and gangs on the resources that services leave free. It
-// is not meant for use outside Troupe.
+// Package batch is the queue behind `troupe batch`. It runs jobs, arrays and gangs on the resources that services leave free.
 //
 // The queue uses only the public SDK. Clients send it the messages of messages/batch/call.proto. It guarantees:
 //

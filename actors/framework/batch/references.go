@@ -87,7 +87,7 @@ func (q *queue) restoreReferences(s *framework.Session) {
 	q.Write(s)
 }
 
-// StoredReferences returns the references of the active jobs in a queue's sorted entries. It is not meant for use outside Troupe.
+// StoredReferences returns the references of the active jobs in a queue's sorted entries.
 func StoredReferences(entries []*local.Entry) (all []*references.Stored, err error) {
 	active := ordered.Map[string, *pb.Submission]{} // by the key of the progress
 	for _, entry := range entries {

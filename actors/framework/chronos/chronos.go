@@ -1,6 +1,6 @@
 // Package chronos contains the scheduler for Chronos' API, which runs jobs on a schedule. A job is a command with a
 // schedule, or with parent jobs after which it runs. Package cluster/api/chronos converts HTTP requests to the messages
-// of messages/chronos/call.proto. It is not meant for use outside Troupe.
+// of messages/chronos/call.proto.
 //
 // The next run of a job depends only on its stored state and the time (job.wish). It can be due according to the
 // schedule, or requested manually, by the success of a parent, or as a retry. Every turn ends by checking the changed

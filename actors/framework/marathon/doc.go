@@ -1,6 +1,6 @@
 // Package marathon contains the scheduler for Marathon's API, which keeps apps running. An app is a command with a
 // number of instances, each of which is a task. Package cluster/api/marathon converts HTTP requests to the messages of
-// messages/marathon/call.proto. It is not meant for use outside Troupe.
+// messages/marathon/call.proto.
 //
 // # Parts
 //

@@ -1,5 +1,5 @@
 // Package text reads and writes recordings as text, which can be committed with tests, reviewed, and edited. The format
-// contains all data of the binary one. It is not meant for use outside Troupe.
+// contains all data of the binary one.
 //
 //	troupe trace as text, format 1
 //	header {magic:"troupe trace" format:1 build:"1.12.0" node:"10.0.0.1:5050" recording:"…"}

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/simulation/workload"
+	"github.com/troupe-project/troupe/actors/simulation/internal/workload"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"

@@ -1,5 +1,5 @@
 // Package coordination simulates a coordination service, such as ZooKeeper, which elects the leading master and stores
-// the registry, and the actors that connect nodes to it. It is not meant for use outside Troupe.
+// the registry, and the actors that connect nodes to it.
 //
 //	coordination     the service, in its own node; a Service contains its durable state
 //	contender        in a master's node: participates in the election, and spawns each term with its adapters

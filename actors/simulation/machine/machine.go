@@ -1,6 +1,6 @@
 // Package machine simulates the host of an agent. It replaces isolation/container, isolation/check and
 // isolation/checkpoint by actors in the agent's node that use the same messages. A Machine contains the state that a
-// real host would keep after the node crashes. It is not meant for use outside Troupe.
+// real host would keep after the node crashes.
 //
 //	agent, executors  <->  containers   processes that run for a virtual time and exit according to their command (program.go)
 //	executors         <->  checks       health checks of these processes

@@ -91,7 +91,7 @@ func singleWriterOf(ct *container) (ids []string) {
 	return ids
 }
 
-// Disk gives faults and checks access to the volumes. It is not meant for use outside Troupe.
+// Disk gives faults and checks access to the volumes.
 func (m *Machine) Disk() volumedisk.Disk { return volumeDisk{m} }
 
 type volumeDisk struct{ *Machine }

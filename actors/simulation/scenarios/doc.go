@@ -1,5 +1,4 @@
-// Package scenarios contains the workloads and checks with which `troupe simulate` tests Troupe's own features. It is not meant for use
-// outside Troupe.
+// Package scenarios contains the workloads and checks with which `troupe simulate` tests Troupe's own features.
 //
 //	c, err := cluster.New(cluster.Options{…, Scenarios: []scenarios.Spec{scenarios.Members, scenarios.Rollouts}})
 //

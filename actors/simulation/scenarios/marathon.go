@@ -5,7 +5,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation"
-	"github.com/troupe-project/troupe/actors/simulation/apps"
+	"github.com/troupe-project/troupe/actors/simulation/internal/apps"
 	"github.com/troupe-project/troupe/actors/simulation/internal/engine"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/simulation/internal/engine"
-	"github.com/troupe-project/troupe/actors/simulation/workload"
+	"github.com/troupe-project/troupe/actors/simulation/internal/workload"
 )
 
 // Sets adds two frameworks that keep updating the members of a set, and more drains and failovers of the master. The cluster checks the

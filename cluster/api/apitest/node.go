@@ -1,5 +1,5 @@
 // Package apitest simulates a node for tests of the HTTP endpoints. Its messenger runs adapters, and sends requests to
-// a scripted actor. It is not meant for use outside Troupe.
+// a scripted actor.
 package apitest
 
 import (

@@ -1,5 +1,5 @@
 // Package chronos implements the REST API of Chronos. It converts HTTP requests to the messages of
-// messages/chronos/call.proto, which the scheduler handles. It is not meant for use outside Troupe.
+// messages/chronos/call.proto, which the scheduler handles.
 package chronos
 
 import (

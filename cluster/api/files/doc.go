@@ -1,4 +1,4 @@
-// Package files serves the logs and sandboxes of a daemon under virtual paths. It is not meant for use outside Troupe.
+// Package files serves the logs and sandboxes of a daemon under virtual paths.
 //
 // A virtual path is mapped to a real file or directory. Longer paths refer to files in that directory. Files outside of
 // it are not accessible: neither with "..", nor through symbolic links that a task created in its sandbox, nor by

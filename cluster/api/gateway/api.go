@@ -1,5 +1,5 @@
 // Package gateway contains the common code for the REST APIs of Troupe's frameworks: authentication, communication with
-// the scheduler, and JSON. It is not meant for use outside Troupe.
+// the scheduler, and JSON.
 package gateway
 
 import (

@@ -1,6 +1,6 @@
 // Package marathon implements the REST API of Marathon. It converts requests to the messages of
 // messages/marathon/call.proto, and their responses to JSON. The scheduler, actors/framework/marathon, validates and
-// executes them. It is not meant for use outside Troupe.
+// executes them.
 package marathon
 
 import (

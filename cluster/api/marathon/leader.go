@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
-	"github.com/troupe-project/troupe/cluster/api/verbosity"
+	"github.com/troupe-project/troupe/cluster/api/internal/verbosity"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/standby"
 	pb "github.com/troupe-project/troupe/messages/marathon"

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/verbosity"
+	"github.com/troupe-project/troupe/cluster/api/internal/verbosity"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 	"github.com/troupe-project/troupe/messages/rights"

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/troupe-project/troupe/cluster/api/files"
+	"github.com/troupe-project/troupe/cluster/api/internal/verbosity"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/state"
-	"github.com/troupe-project/troupe/cluster/api/verbosity"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/verbosity"
+	"github.com/troupe-project/troupe/cluster/api/internal/verbosity"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/rights"

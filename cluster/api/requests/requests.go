@@ -1,5 +1,4 @@
-// Package requests forwards HTTP requests to a scheduler, which implements its own API; see framework.Requesting. It is
-// not meant for use outside Troupe.
+// Package requests forwards HTTP requests to a scheduler, which implements its own API; see framework.Requesting.
 package requests
 
 import (

@@ -1,5 +1,5 @@
 // Package stream sends events from an actor to an HTTP client. A Stream is an adapter that queues events, up to a
-// maximum size, and writes them as a chunked response. It is not meant for use outside Troupe.
+// maximum size, and writes them as a chunked response.
 //
 //	actor                      Stream                     client
 //	Event, Event, ...  ->      encode, queue

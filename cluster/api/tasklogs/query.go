@@ -1,5 +1,4 @@
-// Package tasklogs searches the output of tasks on all agents, as long as it is on their disks. It is not meant for use
-// outside Troupe.
+// Package tasklogs searches the output of tasks on all agents, as long as it is on their disks.
 //
 //	found := tasklogs.Find(ctx, hosts, query)
 //	for lines := range found.Search(ctx) { ... }

@@ -1,5 +1,5 @@
 // Package usage measures the containers in which an agent's tasks run. Prometheus reads the current values, and the
-// charts of the web UI read the samples of the last hour. It is not meant for use outside Troupe.
+// charts of the web UI read the samples of the last hour.
 package usage
 
 import (

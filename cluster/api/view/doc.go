@@ -1,6 +1,5 @@
 // Package view contains the state from which masters and agents serve all reads. The actors update it with
-// MasterViewChanged and AgentViewChanged, so reads don't send messages to actors. It is not meant for use outside
-// Troupe.
+// MasterViewChanged and AgentViewChanged, so reads don't send messages to actors.
 //
 // A view is an actors.Adapter. Its goroutine applies all changes of a turn while holding a lock, so that readers never
 // see a partial turn. It also updates sums, such as used and offered resources and the number of tasks by state.

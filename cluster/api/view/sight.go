@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/api/internal/troublegroup"
 	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/state"
+	"github.com/troupe-project/troupe/cluster/internal/troublegroup"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"

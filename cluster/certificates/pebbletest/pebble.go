@@ -1,5 +1,4 @@
-// Package pebbletest runs Pebble, the ACME server for tests by Let's Encrypt, in the process of a test. It is not meant
-// for use outside Troupe.
+// Package pebbletest runs Pebble, the ACME server for tests by Let's Encrypt, in the process of a test.
 //
 //	ca := pebbletest.Start(t, pebbletest.Options{HTTPPort: port})
 //	ca.Point("shop.example.com", "127.0.0.1")

@@ -1,6 +1,6 @@
 // Package libprocesstest simulates libmesos schedulers and Mesos masters for tests. A scheduler sends messages over one
 // connection and receives them over another one, which the master opens. The format follows recordings of real
-// programs. It is not meant for use outside Troupe.
+// programs.
 package libprocesstest
 
 import (

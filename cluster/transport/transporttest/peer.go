@@ -1,5 +1,4 @@
-// Package transporttest connects to a node like another node, and sends arbitrary frames for tests. It is not meant for
-// use outside Troupe.
+// Package transporttest connects to a node like another node, and sends arbitrary frames for tests.
 package transporttest
 
 import (

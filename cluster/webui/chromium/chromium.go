@@ -1,5 +1,4 @@
-// Package chromium opens pages in Chromium without a window, for tests and benchmarks of the web UI. It is not meant
-// for use outside Troupe.
+// Package chromium opens pages in Chromium without a window, for tests and benchmarks of the web UI.
 package chromium
 
 import (

@@ -1,5 +1,5 @@
 // Package zkserver runs real ZooKeeper servers from Debian's package zookeeper for tests and benchmarks. For speed, it
-// disables syncing to disk, and allows session timeouts of 400 ms. It is not meant for use outside Troupe.
+// disables syncing to disk, and allows session timeouts of 400 ms.
 package zkserver
 
 import (

@@ -1,5 +1,4 @@
-// Package zktest runs real ZooKeeper servers for tests, from Debian's package zookeeper. It is not meant for use
-// outside Troupe.
+// Package zktest runs real ZooKeeper servers for tests, from Debian's package zookeeper.
 package zktest
 
 import (

@@ -8,8 +8,8 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/target"
 )
 
 // prepareContext applies the rules for --context that all commands share.

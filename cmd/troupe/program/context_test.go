@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/cmd/internal/target"
 )
 
 func TestAdviceKeepsContext(t *testing.T) {

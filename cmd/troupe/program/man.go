@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
 )
 
 // newManCommand prints man pages. It doesn't use cobra/doc, whose Markdown dependency would slow down every start by a

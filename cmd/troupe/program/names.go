@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/slurm"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/slurm"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/tasks"
 )
 
 // arguments converts the name with which the program was called to a subcommand, and adapts the arguments: mesos-slave

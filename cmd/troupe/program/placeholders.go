@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cmd/troupe/operator"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/operator"
 )
 
 // daemonPlaceholders returns the commands that replace those of package daemon on macOS and Windows.

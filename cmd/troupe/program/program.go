@@ -19,25 +19,25 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/troupe-project/troupe/cmd/troupe/apply"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/alert"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/hosts"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/observe"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/slurm"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
-	"github.com/troupe-project/troupe/cmd/troupe/operator"
-	"github.com/troupe-project/troupe/cmd/troupe/simulate"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
-	"github.com/troupe-project/troupe/cmd/troupe/trace"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/alert"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/app"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/apply"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/batch"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/grants"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/hosts"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/image"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/job"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/observe"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/operator"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/simulate"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/slurm"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/tasks"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/trace"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/volume"
 )
 
 // Main runs the command line of this process, and exits.
@@ -130,13 +130,13 @@ func newRootCommand(line []string) *cobra.Command {
 
 func clusterCommands() []*cobra.Command {
 	snapshots := snapshot.NewCommand(snapshot.DataKeys{Read: secret.DataKey, MarkExported: secret.MarkExported})
-	host := hosts.NewCommand(func() []*cobra.Command { return append(operator.Commands(), volumes.NewCommand()) })
+	host := hosts.NewCommand(func() []*cobra.Command { return append(operator.Commands(), volume.NewCommand()) })
 	return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{host, alert.NewCommand(), snapshots, newMigrateCommand()})
 }
 
 func appCommands() []*cobra.Command {
-	single := []*cobra.Command{volumes.NewCommand(), batchjobs.NewCommand(slurm.Commands(tasks.Commands)...)}
-	return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), images.Commands(), secret.Commands(), single)
+	single := []*cobra.Command{volume.NewCommand(), batch.NewCommand(slurm.Commands(tasks.Commands)...)}
+	return slices.Concat(apply.Commands(), app.Commands(), job.Commands(), image.Commands(), secret.Commands(), single)
 }
 
 func authorCommands() []*cobra.Command {

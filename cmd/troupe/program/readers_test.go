@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/cmd/internal/target"
 )
 
 func TestOnlyDeclaredCommandsCountAsReaders(t *testing.T) {

@@ -6,13 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cmd/troupe/daemon"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/benchmark"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog/disk"
-	"github.com/troupe-project/troupe/cmd/troupe/migrate"
-	"github.com/troupe-project/troupe/cmd/troupe/start"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/masterlog"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/masterlog/disk"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/app"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/benchmark"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/daemon"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/migrate"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/start"
 )
 
 // This is the only file that connects the client commands with the daemons.
@@ -26,7 +26,7 @@ func prepareSystem(ctx context.Context) context.Context {
 func daemonCommands(line []string) []*cobra.Command {
 	commands := daemon.Commands(line)
 	marathon := commands[slices.IndexFunc(commands, func(c *cobra.Command) bool { return c.Name() == "marathon" })]
-	marathon.AddCommand(apps.NewImportCommand())
+	marathon.AddCommand(app.NewImportCommand())
 	return commands
 }
 

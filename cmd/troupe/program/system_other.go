@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 )
 
 // prepareSystem sets up the process and returns the context for its command.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 	"github.com/troupe-project/troupe/isolation/process"
-	"github.com/troupe-project/troupe/isolation/process/plain"
 )
 
 // A shell doesn't wait for the filter in `exec > >(tee FILE)`. The end of its input arrives only when the shell exits, so stopping

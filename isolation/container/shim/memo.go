@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 	"github.com/troupe-project/troupe/isolation/process"
-	"github.com/troupe-project/troupe/isolation/process/plain"
 )
 
 // The shim keeps Spec.Memo in a file that exists only in memory, at a file descriptor with a fixed number.

@@ -4,8 +4,8 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 	"github.com/troupe-project/troupe/isolation/process"
-	"github.com/troupe-project/troupe/isolation/process/plain"
 )
 
 // idleDelay is the time, in nanoseconds, after which a shim expects a long wait and releases memory. If tasks follow

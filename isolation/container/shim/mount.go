@@ -6,7 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 // Types of a Mount that are not file systems of the kernel.

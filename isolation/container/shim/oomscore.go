@@ -3,7 +3,7 @@ package shim
 import (
 	"syscall"
 
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 // A negative OOM score protects the agent when the host runs out of memory. Shims inherit it, so that they can report the end of their

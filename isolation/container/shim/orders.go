@@ -3,8 +3,8 @@ package shim
 import (
 	"errors"
 
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 	"github.com/troupe-project/troupe/isolation/process"
-	"github.com/troupe-project/troupe/isolation/process/plain"
 )
 
 // OrdersFile is a file in the runtime directory of each container. The agent writes it, and the shim reads it after the

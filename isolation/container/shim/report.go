@@ -4,7 +4,7 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 // A report consists of one of these letters, a text and a NUL byte.

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 // Rights restricts the privileges of a command. The zero value has no restrictions beyond those of the user.

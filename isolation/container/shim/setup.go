@@ -6,8 +6,8 @@ import (
 	"unsafe"
 
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 	"github.com/troupe-project/troupe/isolation/internal/program"
-	"github.com/troupe-project/troupe/isolation/process/plain"
 )
 
 // The settings that isolate a container can't be applied to the shim, because they would restrict the shim too. They

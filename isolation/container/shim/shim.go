@@ -4,8 +4,8 @@ import (
 	"errors"
 	"syscall"
 
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 	"github.com/troupe-project/troupe/isolation/process"
-	"github.com/troupe-project/troupe/isolation/process/plain"
 )
 
 // File descriptors of the shim. The third one is also /dev/null, because Go requires it.

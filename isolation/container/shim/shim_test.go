@@ -15,11 +15,11 @@ import (
 // Imported packages are initialized before the shim, and stay in the memory of every running task.
 func TestImports(t *testing.T) {
 	light := map[string]bool{"errors": true, "runtime": true, "slices": true, "sync/atomic": true, "syscall": true, "unsafe": true,
-		"github.com/troupe-project/troupe/isolation/process": true, "github.com/troupe-project/troupe/isolation/process/plain": true,
+		"github.com/troupe-project/troupe/isolation/process": true, "github.com/troupe-project/troupe/isolation/internal/plain": true,
 		"github.com/troupe-project/troupe/isolation/rotate": true, "github.com/troupe-project/troupe/messages/outputfiles": true,
 		"github.com/troupe-project/troupe/isolation/internal/inroot": true, "github.com/troupe-project/troupe/isolation/internal/program": true}
 	for _, pattern := range []string{
-		"*.go", "../../process/*.go", "../../process/plain/*.go", "../../rotate/*.go", "../../../messages/outputfiles/*.go",
+		"*.go", "../../process/*.go", "../../internal/plain/*.go", "../../rotate/*.go", "../../../messages/outputfiles/*.go",
 		"../../internal/inroot/*.go", "../../internal/program/*.go",
 	} {
 		files, err := filepath.Glob(pattern)

@@ -1,5 +1,4 @@
-// Package dockertest runs Docker engines for tests. Each engine has its own network, images and containers. It is not
-// meant for use outside Troupe.
+// Package dockertest runs Docker engines for tests. Each engine has its own network, images and containers.
 //
 //	engine := dockertest.Start(t)
 //	engine.Load("example:latest", imagetest.Image(t, config, imagetest.Busybox(t)))

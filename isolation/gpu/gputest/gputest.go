@@ -1,5 +1,4 @@
 // Package gputest simulates the Nvidia driver in tests. It compiles a replacement for the NVML library from C source.
-// It is not meant for use outside Troupe.
 package gputest
 
 import (

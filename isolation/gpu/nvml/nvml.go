@@ -1,5 +1,4 @@
-// Package nvml lists the GPUs of a host with NVML, a library of the Nvidia driver. It is not meant for use outside
-// Troupe.
+// Package nvml lists the GPUs of a host with NVML, a library of the Nvidia driver.
 //
 //	gpus, err := nvml.List(ctx, nvml.Find())
 //

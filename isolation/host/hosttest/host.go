@@ -1,6 +1,5 @@
 // Package hosttest checks what tests require of the host, such as root or an installed program. If a requirement is
-// missing, the test is skipped locally and fails in CI. With -short, all tests that have a requirement are skipped. It
-// is not meant for use outside Troupe.
+// missing, the test is skipped locally and fails in CI. With -short, all tests that have a requirement are skipped.
 //
 //	hosttest.NeedRoot(t, "to mount a file system")
 package hosttest

@@ -1,5 +1,4 @@
-// Package imagetest builds images for tests, and serves them from a registry on the loopback interface. It is not meant
-// for use outside Troupe.
+// Package imagetest builds images for tests, and serves them from a registry on the loopback interface.
 //
 //	registry := imagetest.Serve(t, nil)
 //	name := registry.Push("example:latest", imagetest.Image(t, config, imagetest.Busybox(t)))

@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"github.com/troupe-project/troupe/isolation/process/plain"
+	"github.com/troupe-project/troupe/isolation/internal/plain"
 )
 
 const (

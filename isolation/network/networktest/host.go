@@ -1,5 +1,5 @@
 // Package networktest runs tests in a separate network namespace, so that they can create networks without changing
-// those of the host. It is not meant for use outside Troupe.
+// those of the host.
 //
 //	func TestMain(m *testing.M) { os.Exit(networktest.Main(m)) }
 package networktest

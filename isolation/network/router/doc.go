@@ -1,4 +1,4 @@
-// Package router connects the containers of one agent to the network "troupe". It is not meant for use outside Troupe.
+// Package router connects the containers of one agent to the network "troupe".
 //
 //	r, err := router.Open(options)  // in the agent; it is also the adapter for AgentConfig.router_pid
 //	r.Start(sendToAgent)

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/host"
-	"github.com/troupe-project/troupe/isolation/network/bridge"
+	"github.com/troupe-project/troupe/isolation/network/internal/bridge"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 )
 

@@ -1,5 +1,5 @@
 // Package appid parses the IDs of Marathon's apps, pods and groups, which are absolute paths: /shop/web is in the group
-// /shop. It is not meant for use outside Troupe.
+// /shop.
 package appid
 
 import (

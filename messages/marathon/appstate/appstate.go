@@ -1,5 +1,5 @@
 // Package appstate describes the state of an app or a pod in one word. Marathon's API and the commands both use it, because earlier
-// versions of Marathon report no state. It is not meant for use outside Troupe.
+// versions of Marathon report no state.
 package appstate
 
 import (

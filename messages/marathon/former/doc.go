@@ -1,3 +1,2 @@
-// Package former defines the data that the original Marathon stores in ZooKeeper. It is not meant for use outside
-// Troupe.
+// Package former defines the data that the original Marathon stores in ZooKeeper.
 package former

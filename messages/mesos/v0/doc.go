@@ -1,2 +1,2 @@
-// Package v0 defines the messages of the protocol of libmesos. It is not meant for use outside Troupe.
+// Package v0 defines the messages of the protocol of libmesos.
 package v0

@@ -1,4 +1,4 @@
-// Package kinds lists the kinds of problems that Troupe reports. It is not meant for use outside Troupe.
+// Package kinds lists the kinds of problems that Troupe reports.
 //
 // To add a kind, give it a row in table.go, and run `task generate` for its reference. Then report it:
 //

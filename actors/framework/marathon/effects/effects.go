@@ -1,5 +1,5 @@
 // Package effects derives what a plan means for the data of apps outside the plan. These are the apps of other files, and former apps,
-// which the files no longer list, for example after a rename. It is not meant for use outside Troupe.
+// which the files no longer list, for example after a rename.
 //
 // Marathon calls Add for each plan. The command calls Add instead if it has no definitions, or too many unlisted apps for a URL, so
 // these rules use only definitions and the plan. All other rules of plans are in Marathon's volumeuse.go.

@@ -1,5 +1,5 @@
 // Package operation contains the rules for changes of apps that take several steps: applying files, stopping, starting and
-// restarting a group, and rolling back. It is not meant for use outside Troupe.
+// restarting a group, and rolling back.
 //
 // Marathon stores an operation, and advances it when its apps change or a wait ends. If Marathon is too old for that, the command polls:
 //

@@ -1,5 +1,5 @@
 // Package stored converts Marathon's records that contain definitions to stored entries, and back. These records are the apps, projects,
-// deployments, operations and runs. It is not meant for use outside Troupe.
+// deployments, operations and runs.
 //
 // Marathon keeps and forgets whole records. At the end of a turn, a Writer stores only what has changed:
 //

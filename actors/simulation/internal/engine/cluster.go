@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
-	"github.com/troupe-project/troupe/actors/simulation/workload"
+	"github.com/troupe-project/troupe/actors/simulation/internal/workload"
 )
 
 // Cluster is a simulated world with a Troupe cluster.

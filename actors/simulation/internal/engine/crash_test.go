@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/simulation"
-	"github.com/troupe-project/troupe/actors/simulation/workload"
+	"github.com/troupe-project/troupe/actors/simulation/internal/workload"
 )
 
 // lasting contains the traits of a framework whose tasks should survive failures.

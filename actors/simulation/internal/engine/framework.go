@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
-	"github.com/troupe-project/troupe/actors/simulation/workload"
+	"github.com/troupe-project/troupe/actors/simulation/internal/workload"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/version"

@@ -21,7 +21,7 @@ type Options struct {
 	Quorum bool
 	// Network adds a router to each agent, for the network "troupe".
 	Network bool
-	// Scenarios contains the workloads of `troupe simulate`. It is not meant for use outside Troupe.
+	// Scenarios contains the workloads of `troupe simulate`.
 	Scenarios []Spec
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string

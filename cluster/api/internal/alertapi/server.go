@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/notify"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/alerts"

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/explain"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/resources"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/explain"
 )
 
 func emptyCluster() Server {

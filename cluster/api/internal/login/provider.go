@@ -13,7 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/provider"
+	"github.com/troupe-project/troupe/cluster/openid"
 )
 
 // stateCookie binds a login at the provider to a browser. It is sent with the redirect from the provider, unlike the
@@ -46,10 +46,10 @@ func (s *Server) beginProviderLogin(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	state := oauth2.GenerateVerifier()
-	one := provider.Login{Config: config, Nonce: oauth2.GenerateVerifier(), Verifier: oauth2.GenerateVerifier(), To: r.URL.Query().Get("to")}
+	one := openid.Login{Config: config, Nonce: oauth2.GenerateVerifier(), Verifier: oauth2.GenerateVerifier(), To: r.URL.Query().Get("to")}
 	s.Provider.Begin(state, one)
 	http.SetCookie(w, &http.Cookie{
-		Name: stateCookie, Value: state, Path: "/session", MaxAge: int(provider.LoginTimeout.Seconds()), HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: access.Encrypted(r),
+		Name: stateCookie, Value: state, Path: "/session", MaxAge: int(openid.LoginTimeout.Seconds()), HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: access.Encrypted(r),
 	})
 	w.Header().Set("Location", config.AuthCodeURL(state, oidc.Nonce(one.Nonce), oauth2.S256ChallengeOption(one.Verifier)))
 	w.WriteHeader(http.StatusFound)
@@ -73,12 +73,12 @@ func (s *Server) endProviderLogin(w http.ResponseWriter, r *http.Request) {
 		s.refuseLogin(w, r, http.StatusForbidden, errors.New("the identity provider returned: "+problem+" "+query.Get("error_description")))
 		return
 	}
-	answer, err := one.Config.Exchange(provider.Context(r.Context()), query.Get("code"), oauth2.VerifierOption(one.Verifier))
+	answer, err := one.Config.Exchange(openid.Context(r.Context()), query.Get("code"), oauth2.VerifierOption(one.Verifier))
 	if err != nil {
 		s.refuseLogin(w, r, http.StatusBadGateway, err)
 		return
 	}
-	proof, err := provider.ProofOf(answer, one.Nonce)
+	proof, err := openid.ProofOf(answer, one.Nonce)
 	if err != nil {
 		s.refuseLogin(w, r, http.StatusBadGateway, err)
 		return
@@ -95,7 +95,7 @@ func (s *Server) endProviderLogin(w http.ResponseWriter, r *http.Request) {
 
 // exchangeToken returns a token of the cluster for `troupe login`, which has logged in at the identity provider.
 func (s *Server) exchangeToken(w http.ResponseWriter, r *http.Request) {
-	var proof provider.Proof
+	var proof openid.Proof
 	const longest = 256 << 10 // Both tokens can contain hundreds of groups.
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, longest)).Decode(&proof); err != nil {
 		web.BadRequest("Expecting JSON with 'id_token'").Send(w)
@@ -107,7 +107,7 @@ func (s *Server) exchangeToken(w http.ResponseWriter, r *http.Request) {
 }
 
 // identify returns a token of the cluster for a user of the identity provider. Each ID token is accepted once.
-func (s *Server) identify(w http.ResponseWriter, r *http.Request, proof provider.Proof) (token string, who access.Principal, expires time.Time, ok bool) {
+func (s *Server) identify(w http.ResponseWriter, r *http.Request, proof openid.Proof) (token string, who access.Principal, expires time.Time, ok bool) {
 	who, valid, err := s.Provider.Identify(r.Context(), proof)
 	logins := s.Access.Logins
 	switch {

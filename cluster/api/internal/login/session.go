@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/provider"
+	"github.com/troupe-project/troupe/cluster/openid"
 )
 
 // Server handles logins on any master.
@@ -22,7 +22,7 @@ type Server struct {
 	View   *view.OfMaster
 	Access *access.Guard
 	// Provider is nil if the cluster has only credentials.
-	Provider *provider.Provider
+	Provider *openid.Provider
 	Leads    handler.Precondition
 	Log      zerolog.Logger
 }
@@ -50,8 +50,8 @@ func (s *Server) ServeSession(w http.ResponseWriter, r *http.Request) {
 			Principal string `json:"principal"`
 			Expires   int64  `json:"expires,omitempty"`
 			// Provider is the name of the identity provider, and OIDC its settings for `troupe login`.
-			Provider string             `json:"provider,omitempty"`
-			OIDC     *provider.Provider `json:"oidc,omitempty"`
+			Provider string           `json:"provider,omitempty"`
+			OIDC     *openid.Provider `json:"oidc,omitempty"`
 			// Standby means that another master leads, at which users log in: cookies are only valid for one host.
 			Standby bool `json:"standby,omitempty"`
 		}{Required: guard.IsClosed(), Principal: access.Name(r), Standby: !s.View.Leads() && s.View.Self().Leader != nil}

@@ -3,7 +3,7 @@ package secretapi
 import (
 	"context"
 
-	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
+	"github.com/troupe-project/troupe/cluster/internal/lookup"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/imagestore"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -36,7 +36,7 @@ type Config struct {
 	// Images is nil if the master stores none.
 	Images *imagestore.Store
 	// CopyState returns all that the masters store.
-	CopyState func(context.Context) (registry.Backup, error)
+	CopyState func(context.Context) (statestore.Backup, error)
 	Principal func(*http.Request) string
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/view"
-	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/service"
@@ -34,9 +34,9 @@ func TestSourcesOfMarathonWithAnotherName(t *testing.T) {
 	cluster.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{
 		{Fact: &local.MasterFact_Framework{Framework: &local.FrameworkChanged{Framework: info, Connected: true}}},
 	}})
-	server := New(Config{View: cluster, Services: &services.Directory{View: cluster}, CopyState: func(context.Context) (registry.Backup, error) {
+	server := New(Config{View: cluster, Services: &services.Directory{View: cluster}, CopyState: func(context.Context) (statestore.Backup, error) {
 		value, err := proto.Marshal(&local.RegisteredFramework{Info: info})
-		return registry.Backup{Header: &local.BackupHeader{}, Entries: []*local.Entry{{Key: "framework/F", Value: value}}}, err
+		return statestore.Backup{Header: &local.BackupHeader{}, Entries: []*local.Entry{{Key: "framework/F", Value: value}}}, err
 	}})
 	if survey := server.surveyVolumes(t.Context()); len(survey.Volumes) != 1 {
 		t.Errorf("the survey is %v, want one volume", survey)
@@ -45,7 +45,7 @@ func TestSourcesOfMarathonWithAnotherName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if state, err := registry.ReadBackup(bytes.NewReader(file)); err != nil || len(state.Frameworks) != 1 || state.Frameworks[0].Framework != "apps" {
+	if state, err := statestore.ReadBackup(bytes.NewReader(file)); err != nil || len(state.Frameworks) != 1 || state.Frameworks[0].Framework != "apps" {
 		t.Errorf("the state contains %v: %v", state.Frameworks, err)
 	}
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/expiring"
+	"github.com/troupe-project/troupe/cluster/internal/expiring"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"

@@ -22,7 +22,7 @@ var Analyzer = &analysis.Analyzer{
 }
 
 // checked contains the folders with the code of daemons that can know other nodes.
-var checked = []string{"cluster/", "cmd/node/", "cmd/troupe/daemon/"}
+var checked = []string{"cluster/", "cmd/node/", "cmd/troupe/internal/commands/daemon/"}
 
 // calls contains the prefixes of the functions that begin a request or a connection.
 var calls = []string{

@@ -1,5 +1,5 @@
 // Package guest runs the tests of a package a second time in a virtual machine. Its kernel provides features that the
-// host's kernel may lack, such as cgroup v2 and project quotas. It is not meant for use outside Troupe.
+// host's kernel may lack, such as cgroup v2 and project quotas.
 //
 //	func TestMain(m *testing.M) { guest.Main(m) }
 //

@@ -1,5 +1,5 @@
 // Package routertest runs real routers on hosts that are network namespaces, for tests and benchmarks. It takes the place of
-// the master and the agents, and needs root. It is not meant for use outside Troupe.
+// the master and the agents, and needs root.
 //
 //	c := routertest.New(dir, "", func(err error) { t.Fatal(err) })
 //	defer c.Close()

@@ -1,3 +1,2 @@
-// Package agentv1 contains the operator API of the agent, POST /api/v1. See agent.proto. It is not meant for use
-// outside Troupe.
+// Package agentv1 contains the operator API of the agent, POST /api/v1. See agent.proto.
 package agentv1

@@ -1,3 +1,2 @@
-// Package allocatorv1 contains the allocator's information about inverse offers. See allocator.proto. It is not meant
-// for use outside Troupe.
+// Package allocatorv1 contains the allocator's information about inverse offers. See allocator.proto.
 package allocatorv1

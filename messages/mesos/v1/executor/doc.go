@@ -1,3 +1,2 @@
-// Package executorv1 contains the executor API, POST /api/v1/executor on the agent. See executor.proto. It is not meant
-// for use outside Troupe.
+// Package executorv1 contains the executor API, POST /api/v1/executor on the agent. See executor.proto.
 package executorv1

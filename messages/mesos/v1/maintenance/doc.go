@@ -1,3 +1,2 @@
-// Package maintenancev1 contains the maintenance schedule and its status. See maintenance.proto. It is not meant for
-// use outside Troupe.
+// Package maintenancev1 contains the maintenance schedule and its status. See maintenance.proto.
 package maintenancev1

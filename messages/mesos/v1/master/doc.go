@@ -1,3 +1,2 @@
-// Package masterv1 contains the operator API of the master, POST /api/v1. See master.proto. It is not meant for use
-// outside Troupe.
+// Package masterv1 contains the operator API of the master, POST /api/v1. See master.proto.
 package masterv1

@@ -1,2 +1,2 @@
-// Package quotav1 contains the guarantees and limits of roles. See quota.proto. It is not meant for use outside Troupe.
+// Package quotav1 contains the guarantees and limits of roles. See quota.proto.
 package quotav1

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cluster/explain"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cluster/explain"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 )
 
 // NamedVolumes returns the named volumes of an app. It asks Marathon only if the definition has any.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 )
 
 // WithBuilds returns a Declared that resolves the tags of these builds to their new images, although the tags haven't moved yet.

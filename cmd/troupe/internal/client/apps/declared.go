@@ -11,11 +11,11 @@ import (
 	"strconv"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 )

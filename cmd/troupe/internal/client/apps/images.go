@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )

@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 )
 
 // Marathon is a client with the flags of the commands that change apps. Functions that don't need the flags take a

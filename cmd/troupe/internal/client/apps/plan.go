@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
 )

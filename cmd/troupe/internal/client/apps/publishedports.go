@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 )
 
 // unservedAdvice contains the ways to make a published port of several instances reachable.

@@ -3,7 +3,7 @@ package apps
 import (
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
 )
 
 // Rollouts contains the flags of commands that replace the configuration of an app. Such a command fails if the new

@@ -3,9 +3,9 @@ package apps
 import (
 	"context"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cluster/explain"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 )
 
 func explainScaling(e *explain.Explanation, notes []marathonapi.ScalingNote) {

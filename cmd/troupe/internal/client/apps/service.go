@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/diff"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 

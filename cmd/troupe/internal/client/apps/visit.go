@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cluster/explain"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 )
 
 // The cluster can't see what lies between it and its visitors, such as DNS, a provider's firewall or a CDN. `troupe why` therefore

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/ordered"
-	"github.com/troupe-project/troupe/cluster/api/explain"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cluster/explain"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )

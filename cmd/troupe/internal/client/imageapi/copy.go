@@ -7,7 +7,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 )
 
 // CopyTo makes a master fetch all pushed images that it lacks, except incomplete ones. It requests each file from that master, because a

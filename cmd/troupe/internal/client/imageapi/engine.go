@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/messages/text"
 )
 

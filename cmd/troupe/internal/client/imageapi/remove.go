@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/messages/images"
 )
 

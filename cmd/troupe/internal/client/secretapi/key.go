@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/troupe-project/troupe/cluster/secretstore"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 )
 
 // ReadKey reads a file of export-key.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/messages/chronos"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/sandbox"
 )
 
 // Searches reports whether the flags select lines of all tasks of a period, and not only of the current ones.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/execution"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 

@@ -10,10 +10,10 @@ import (
 	"net/url"
 
 	"github.com/troupe-project/troupe/cluster/rest"
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/messages/calls"
 )
 

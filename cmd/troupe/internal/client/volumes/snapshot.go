@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )

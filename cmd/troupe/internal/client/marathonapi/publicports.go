@@ -1,0 +1,43 @@
+package marathonapi
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+)
+
+// PublicPorts returns the fixed host ports of an app that clients outside the cluster can reach.
+func (s Spec) PublicPorts() (ports []int) {
+	for _, mapping := range s.Container.PortMappings {
+		if mapping.HostPort != 0 && !mapping.Private && !net.ParseIP(mapping.HostIP).IsLoopback() {
+			ports = append(ports, mapping.HostPort)
+		}
+	}
+	for _, definition := range s.PortDefinitions {
+		if s.RequirePorts && definition.Port != 0 {
+			ports = append(ports, definition.Port)
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports) // TCP and UDP can have the same number.
+}
+
+// NoteLostAddresses prints a note for each public port whose address changes because its instance moves to another host.
+func (c Client) NoteLostAddresses(ctx context.Context, out io.Writer, moves []Move) {
+	ports := map[string][]int{} // by app
+	for _, move := range moves {
+		if _, known := ports[move.AppID]; !known {
+			app, _ := c.App(ctx, move.AppID) // Pods have no such entry.
+			ports[move.AppID] = app.PublicPorts()
+		}
+		for _, port := range ports[move.AppID] {
+			fmt.Fprintf(out, "note: %s leaves the address %s; its clients need the new one from `troupe app show %[1]s`\n",
+				cli.Printable(move.AppID), cli.Printable(net.JoinHostPort(move.Host, strconv.Itoa(port))))
+		}
+	}
+}

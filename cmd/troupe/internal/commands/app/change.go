@@ -1,0 +1,39 @@
+package app
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// changeApp is like change for a command, which then prints the state of the app.
+func changeApp(command *cobra.Command, p apps.Marathon, id, method, path string, body any) error {
+	if err := p.ChangeAndWait(command.Context(), method, path, body); err != nil {
+		return err
+	}
+	return reportState(command, p, id)
+}
+
+// reportState prints the state of an app after a change.
+func reportState(command *cobra.Command, p apps.Marathon, id string) error {
+	if *p.Quiet {
+		return nil
+	}
+	app, err := p.App(command.Context(), id, marathonapi.EmbedRollout)
+	state := fmt.Sprintf("%s, %d of %d instances", app.Status(nil), app.TasksRunning, app.Instances)
+	if app.Rollout.AwaitsPromotion() {
+		state = app.Status(nil) + ". " + apps.PromotionAdvice(app.ID, app.Rollout)
+	}
+	if cli.IsNotFound(err) {
+		state, err = "deleted", nil
+	}
+	if err == nil {
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s: %s\n", cli.Printable(appid.Absolute(id)), state)
+	}
+	return err
+}

@@ -1,0 +1,90 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// printRollout prints the verdict and the last abort of an app, and its runs, canaries and leaving instances.
+func printRollout(out io.Writer, a apps.ShownApp) {
+	if verdict := a.Rollout.Verdict(); verdict != "" {
+		fmt.Fprintln(out, "rollout:", cli.Printable(verdict))
+	}
+	if abort := a.Rollout.Abort; abort != nil {
+		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.Timestamp, cli.Printable(text.FirstLine(abort.Reason)))
+	}
+	for _, release := range a.Rollout.Releases {
+		if release.TaskID != "" {
+			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskID), cli.Printable(target.Host(release.Host)))
+		}
+	}
+	for _, line := range a.OneOffs {
+		fmt.Fprintln(out, cli.Printable(line))
+	}
+	for _, task := range a.Tasks {
+		if task.Canary {
+			fmt.Fprintf(out, "canary: %s on %s\n", cli.Printable(task.ID), cli.Printable(target.Host(task.Host)))
+		}
+		if task.Leaving {
+			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.ID), cli.Printable(target.Host(task.Host)))
+		}
+	}
+	for _, line := range a.Traffic() {
+		fmt.Fprintln(out, cli.Printable(line))
+	}
+}
+
+// OneOffs returns a line for each unfinished one-off command of an app. Other versions of Marathon have none.
+func oneOffs(ctx context.Context, client marathonapi.Client, id string) (lines []string) {
+	runs, _ := client.Runs(ctx, id)
+	for _, run := range runs {
+		switch {
+		case run.DeploymentID != "" || run.EndedAt != "":
+		case run.TaskID == "":
+			lines = append(lines, "one-off command: "+run.ID+" is waiting: "+run.Message)
+		default:
+			lines = append(lines, "one-off command: "+run.TaskID+" on "+target.Host(run.Host))
+		}
+	}
+	return lines
+}
+
+func newAppPromoteCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "promote ID",
+		Short: "Continue a deployment whose canaries are ready",
+		Long: `Continue the deployment of an app whose canaries are ready, and wait until it is complete. The canaries become regular instances. This
+also promotes the canaries of other apps in the same step of the deployment. To abort instead, use troupe app cancel.`,
+		Args: cli.Arguments(1, 1, "an app id"),
+	}
+	set := flags.On(command.Flags())
+	way := defineRollouts(set)
+	set.Lookup("force").Usage = "promote the canaries even if they aren't ready"
+	command.ValidArgsFunction = way.Complete
+	command.RunE = func(command *cobra.Command, args []string) error {
+		ctx := command.Context()
+		app, err := way.App(ctx, args[0], marathonapi.EmbedRollout)
+		switch {
+		case err != nil:
+			return err
+		case len(app.Rollout.Canaries) == 0:
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s has no canaries to promote: %s", app.ID, cmp.Or(app.Gate(), "it is "+app.Status(nil)))))
+		case slices.ContainsFunc(app.Rollout.Canaries, marathonapi.Canaries.AreIncomplete) && !*way.Force:
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s: only %s; wait, or use --force", app.ID, app.Gate())))
+		}
+		return rollOut(command, way, app.ID, requestFor("promote", app.ID, false))
+	}
+	return command
+}

@@ -1,0 +1,64 @@
+package app
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// This file warns if a default of `troupe app run` will keep a change from working. Each warning names the flag that helps.
+
+func warnOfDefaults(command *cobra.Command, f apps.Rollouts, id string, change apps.PlannedService) {
+	ctx := command.Context()
+	agents := func() preflight.Agents { return preflight.ListAgents(ctx, f.Service) }
+	var warnings []string
+	if reason, cpus := f.BlockedUpdate(ctx, id, change, agents); reason != "" {
+		warnings = append(warnings, "the update will wait, because "+reason+". "+adviceForBlocked(id, cpus))
+	}
+	if next := marathonapi.SpecOf(change.After); command.Flags().Changed("domain") && servesAssignedPort(next) {
+		declared, _ := agents().ImageVolumes(ctx, next.Container.Docker.Image, appid.Parent(id), nil) // The launch reports errors.
+		if len(declared.Ports) > 0 {
+			warnings = append(warnings, fmt.Sprintf("the image exposes port %d, but requests for the domain go to the port in the variable PORT0; "+
+				"unless the program listens there, add --port=%[1]d", declared.Ports[0]))
+		}
+	}
+	for _, warning := range warnings {
+		fmt.Fprintln(command.ErrOrStderr(), "warning: "+cli.Printable(warning))
+	}
+}
+
+// adviceForBlocked returns the next step for an update that has no room. cpus is the reservation with which the new instance would fit. It
+// is negative if the instance lacks something other than CPUs.
+func adviceForBlocked(id string, cpus float64) string {
+	const usual = 0.1
+	switch cpus = math.Floor(cpus*100+0.05) / 100; {
+	case cpus < 0:
+		return apps.StopFirstAdvice
+	case cpus == 0:
+		return fmt.Sprintf("Only CPUs are lacking, and none are free. Run `%s`, repeat this command with --cpus=%v, and start the app again",
+			text.ShellLine("troupe", "app", "stop", "--force", id), usual)
+	}
+	return "Only CPUs are lacking. To reserve fewer, repeat this command with --force --cpus=" + strconv.FormatFloat(min(cpus, usual), 'f', -1, 64)
+}
+
+// servesAssignedPort reports whether a domain of an app with an image leads to a port that Marathon chooses.
+func servesAssignedPort(app marathonapi.Spec) bool {
+	mappings := app.Container.PortMappings
+	return app.Container.Docker.Image != "" && len(mappings) > 0 && mappings[0].ContainerPort == 0 &&
+		slices.ContainsFunc(cli.SplitList(app.Labels[pb.DomainLabel]), func(domain string) bool {
+			address, _, _ := strings.Cut(domain, "/")
+			return !strings.Contains(address, ":")
+		})
+}

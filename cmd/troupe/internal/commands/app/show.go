@@ -1,0 +1,96 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+func newAppShowCommand() *cobra.Command {
+	command := target.Reader(&cobra.Command{Use: "show ID", Short: "Show the instances of an app, and what it is waiting for", Args: cli.Arguments(1, 1, "an app id")})
+	set := flags.On(command.Flags())
+	way, listing := apps.DefineMarathon(set), cli.DefineListing(set)
+	command.ValidArgsFunction = way.Complete
+	command.RunE = func(command *cobra.Command, args []string) error {
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
+			found, err := way.App(ctx, args[0], marathonapi.EmbedScaling, marathonapi.EmbedImages, marathonapi.EmbedNames,
+				marathonapi.EmbedRollout, marathonapi.EmbedDomains, marathonapi.EmbedUnusedVolumes)
+			if err != nil {
+				return cli.Listed{}, err
+			}
+			app := apps.ShownApp{App: found, OneOffs: oneOffs(ctx, way.API, found.ID), Ports: apps.PortsOf(ctx, way.API, found)}
+			waits, err := apps.ReadWaits(ctx, way.API)
+			if err == nil {
+				app.Volumes, err = apps.NamedVolumes(ctx, way.API, found)
+			}
+			table := func(out io.Writer) error { return printApp(out, app, waits) }
+			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: table}, err
+		})
+	}
+	return command
+}
+
+func printApp(out io.Writer, a apps.ShownApp, waits map[string]string) error {
+	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.Status(waits))
+	for _, image := range a.Images {
+		fmt.Fprintln(out, "image", cli.Printable(image))
+	}
+	printNames(out, a.Names)
+	printScaling(out, a.Scaling)
+	printDomains(out, a.Domains...)
+	if failure := a.LastTaskFailure; failure.State == "TASK_FINISHED" && a.TasksFinished > 0 {
+		fmt.Fprintf(out, "finished at %s on %s\n", failure.Timestamp, cli.Printable(target.Host(failure.Host)))
+	} else if failure.State != "" {
+		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(target.Host(failure.Host)), failure.State, cli.Printable(text.FirstLine(failure.Message)))
+	}
+	printHosts(out, a)
+	printRollout(out, a)
+	for _, volume := range a.Volumes {
+		fmt.Fprintln(out, "volume", volume)
+	}
+	for _, problem := range a.UnusedVolumes {
+		fmt.Fprintln(out, "warning:", cli.Printable(problem))
+	}
+	if err := printMembers(out, a); err != nil || len(a.Tasks) == 0 {
+		return err
+	}
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")
+	for _, task := range a.Tasks {
+		ports := strings.Trim(fmt.Sprint(task.Ports), "[]")
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version,
+			a.Ports.Column(task.ID, task.Ports))
+	}
+	return table.Flush()
+}
+
+// printHosts names the hosts that the tables list by their addresses.
+func printHosts(out io.Writer, a apps.ShownApp) {
+	var hosts []string
+	for _, task := range a.Tasks {
+		if named := target.Host(task.Host); named != task.Host {
+			hosts = append(hosts, named)
+		}
+	}
+	if slices.SortFunc(hosts, cli.Natural); len(hosts) > 0 {
+		fmt.Fprintln(out, "on", cli.Printable(strings.Join(slices.Compact(hosts), ", ")))
+	}
+}
+
+func printScaling(out io.Writer, notes []marathonapi.ScalingNote) {
+	for _, note := range notes {
+		fmt.Fprintln(out, cli.Printable(note.Text))
+	}
+}

@@ -1,0 +1,44 @@
+package daemon
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/pflag"
+
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/node"
+)
+
+// Limits of principals apply only to authenticated frameworks, and the log says so if others can subscribe.
+func TestRateLimitsWithoutAuthentication(t *testing.T) {
+	for _, test := range []struct {
+		limits        string
+		authenticated bool
+		warned        bool
+	}{
+		{`{"limits":[{"principal":"web","qps":1}]}`, false, true},
+		{`{"limits":[{"principal":"web","qps":1}]}`, true, false},
+		{`{"aggregate_default_qps":1}`, false, false},
+	} {
+		set := flags.On(pflag.NewFlagSet("master", pflag.ContinueOnError))
+		f := defineMasterAuthFlags(set)
+		settings := map[string]string{"rate_limits": test.limits}
+		if test.authenticated {
+			settings["credentials"], settings["authenticate_frameworks"], settings["authenticate_http_frameworks"] = "testdata/credentials", "true", "true"
+		}
+		for name, value := range settings {
+			if err := set.Set(name, value); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var said bytes.Buffer
+		if err := f.apply(&node.MasterOptions{}, zerolog.New(&said)); err != nil {
+			t.Fatal(err)
+		}
+		if warned := bytes.Contains(said.Bytes(), []byte("--rate_limits")); warned != test.warned {
+			t.Errorf("%s, authenticated: %t: said %q", test.limits, test.authenticated, &said)
+		}
+	}
+}

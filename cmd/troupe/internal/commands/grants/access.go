@@ -1,0 +1,190 @@
+// Package grants contains the commands `troupe access` and `troupe token`.
+package grants
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/grantapi"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Commands returns the commands of this package.
+func Commands() []*cobra.Command { return []*cobra.Command{newAccessCommand(), newTokenCommand()} }
+
+func newAccessCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "access",
+		Short: "Give users viewer, deployer or admin access to groups",
+		Long: `Give users, groups of an identity provider (group:NAME) and tokens (token:NAME) a level in a group and its subgroups:
+
+  viewer    sees definitions without their values, tasks, logs, usage and the names of secrets
+  deployer  also changes confined apps and jobs, secrets and volumes, and runs commands in tasks
+  admin     also manages grants and tokens; in the group /, everything else
+
+After the first grant, users of the identity provider have no other permissions, except for those in rules of the ACLs.`,
+	}
+	command.AddCommand(newListCommand(), newGrantCommand(), newRevokeCommand(), newWhoamiCommand())
+	return command
+}
+
+// defineList makes a command print the result of fetch in the format of --output.
+func defineList(command *cobra.Command, fetch func(ctx context.Context, leader cli.Endpoint, args []string) (cli.Listed, error)) {
+	set := flags.On(command.Flags())
+	listing := cli.DefineListing(set)
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) { return fetch(ctx, leader, args) })
+	})
+}
+
+func listed[T any](all []T, columns []cli.Column[T], name func(T) string) cli.Listed {
+	list := cli.Listed{Objects: append([]T{}, all...), Table: func(out io.Writer) error { return cli.WriteTable(out, columns, all, false) }}
+	for _, one := range all {
+		list.Names = append(list.Names, name(one))
+	}
+	return list
+}
+
+func listedGrants(all []access.Grant) cli.Listed {
+	principal := func(grant access.Grant) string { return grant.Principal }
+	columns := []cli.Column[access.Grant]{
+		{Name: "GROUP", Text: func(grant access.Grant) string { return grant.Group }},
+		{Name: "PRINCIPAL", Text: principal},
+		{Name: "LEVEL", Text: func(grant access.Grant) string { return grant.Level.String() }},
+	}
+	if slices.ContainsFunc(all, func(grant access.Grant) bool { return grant.User != "" }) {
+		columns = append(columns, cli.Column[access.Grant]{Name: "USER", Text: func(grant access.Grant) string { return grant.User }})
+	}
+	return listed(all, columns, principal)
+}
+
+func newListCommand() *cobra.Command {
+	command := target.Reader(&cobra.Command{
+		Use:   "list [GROUP]",
+		Short: "List the grants in your groups, or those that apply within one",
+		Long: "List the grants in your groups, or those that apply within one. Admins of / also see the laptops and other clients, as " +
+			"root@NAME.troupe or reader@NAME.troupe. `troupe revoke NAME` ends their access.",
+		Args: cli.Arguments(0, 1, ""),
+	})
+	defineList(command, func(ctx context.Context, leader cli.Endpoint, args []string) (cli.Listed, error) {
+		all, err := grantapi.ListAt(ctx, leader, "/access?clients=true")
+		if len(args) > 0 {
+			group := appid.Absolute(args[0])
+			all = slices.DeleteFunc(all, func(grant access.Grant) bool {
+				return grant.Group != group && !appid.Inside(grant.Group, group) && !appid.Inside(group, grant.Group)
+			})
+		}
+		return listedGrants(all), err
+	})
+	return command
+}
+
+func newWhoamiCommand() *cobra.Command {
+	command := target.Reader(&cobra.Command{Use: "whoami", Short: "Show your principal and your levels in groups", Args: cli.NoArguments})
+	defineList(command, func(ctx context.Context, leader cli.Endpoint, _ []string) (cli.Listed, error) {
+		var own struct {
+			Principal string
+			Levels    map[string]rights.Level
+			Users     map[string]string
+		}
+		err := leader.Get(ctx, "/rights?grants=true", &own)
+		if len(own.Levels) == 0 {
+			own.Levels = map[string]rights.Level{"/": rights.None}
+		}
+		var all []access.Grant
+		for _, group := range slices.Sorted(maps.Keys(own.Levels)) {
+			all = append(all, access.Grant{Principal: cmp.Or(own.Principal, "(anonymous)"), Level: own.Levels[group], Group: group, User: own.Users[group]})
+		}
+		return listedGrants(all), err
+	})
+	return command
+}
+
+func newGrantCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "grant PRINCIPAL LEVEL GROUP",
+		Short:   "Set the level of a principal in a group",
+		Long:    "Set the level of a principal in a group. With its first grant, a user permanently loses the permissions that credentials have by default.",
+		Example: "  troupe access grant group:shop-dev deployer /shop\n  troupe access grant ann@example.com admin /",
+		Args:    cli.Arguments(3, 3, "a principal, a level and a group, as in ann deployer /shop"),
+	}
+	user := grantapi.DefineUser(command)
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		level, err := rights.ParseLevel(args[1])
+		grant := access.Grant{Principal: args[0], Level: level, Group: appid.Absolute(args[2]), User: *user}
+		if err := cmp.Or(err, grantapi.CheckGrant(args[0], args[2]), grantapi.CheckUser(command, *user)); err != nil {
+			return cli.UsageError{Err: err}
+		}
+		warning, err := grantapi.Change(command.Context(), leader, []access.Grant{grant}, false)
+		if err != nil {
+			return err
+		}
+		all, _ := grantapi.List(command.Context(), leader) // The change has succeeded, and can have ended the caller's permission for this.
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s%s%s\n", grant.Principal, level, grant.Group, asUser(grant), higherGrants(all, grant))
+		if warning != "" {
+			fmt.Fprintln(command.ErrOrStderr(), "warning: "+warning)
+		}
+		return err
+	})
+	return command
+}
+
+func newRevokeCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "revoke PRINCIPAL GROUP",
+		Short:   "Remove the grant of a principal in a group",
+		Example: "  troupe access revoke group:shop-dev /shop",
+		Args:    cli.Arguments(2, 2, "a principal and a group, as in ann /shop"),
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		if err := grantapi.CheckGrant(args[0], args[1]); err != nil {
+			return cli.UsageError{Err: err}
+		}
+		principal, group := args[0], appid.Absolute(args[1])
+		all, err := grantapi.List(command.Context(), leader)
+		if err != nil {
+			return err
+		}
+		exists := slices.ContainsFunc(all, func(grant access.Grant) bool { return grant.Principal == principal && grant.Group == group })
+		remaining := higherGrants(all, access.Grant{Principal: principal, Group: group})
+		if _, domain, _ := strings.Cut(principal, "@"); strings.HasSuffix(domain, ".troupe") {
+			remaining += "; `troupe revoke " + strings.TrimSuffix(domain, ".troupe") + "` ends its credential"
+		}
+		if !exists { // A misspelled name must not look like a success.
+			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, remaining))
+		}
+		if _, err := grantapi.Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(command.OutOrStdout(), "revoked the grant of %s for %s%s\n", principal, group, remaining)
+		grantapi.WarnOfCreatedTokens(command.Context(), leader, command.ErrOrStderr(), principal)
+		return err
+	})
+	return command
+}
+
+// higherGrants describes the other grants that give a principal more than a changed one, in its group or in a subgroup.
+func higherGrants(all []access.Grant, changed access.Grant) (text string) {
+	for _, grant := range all {
+		switch {
+		case grant.Principal != changed.Principal || grant.Group == changed.Group || grant.Level <= changed.Level:
+		case appid.Inside(changed.Group, grant.Group):
+			text += fmt.Sprintf("; it remains %s through its grant for %s", grant.Level, grant.Group)
+		case appid.Inside(grant.Group, changed.Group):
+			text += fmt.Sprintf("; it remains %s of %s", grant.Level, grant.Group)
+		}
+	}
+	return text
+}

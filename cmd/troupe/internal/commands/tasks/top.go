@@ -1,0 +1,133 @@
+package tasks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/internal/target"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+)
+
+func newTopCommand() *cobra.Command {
+	command := target.Reader(&cobra.Command{
+		Use:   "top",
+		Short: "Show live resource usage of the cluster and its tasks",
+		Long: `Show total, allocated and used resources of the cluster, and the tasks with the highest usage. The view is updated continuously on a
+terminal, and printed once otherwise. Tasks that share an executor are combined under the id of the executor.`,
+		Args: cli.NoArguments,
+	})
+	set := flags.On(command.Flags())
+	by := set.Text("by", "cpus", "sort order: cpus or mem")
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
+		if err := set.OneOf("by", "cpus", "mem"); err != nil {
+			return cli.UsageError{Err: err}
+		}
+		top, out := &topView{leader: leader, byMemory: *by == "mem"}, command.OutOrStdout()
+		if cli.IsScreen(out) {
+			return cli.Watch(command.Context(), out, top.show)
+		}
+		if err := top.show(command.Context(), io.Discard, false); err != nil {
+			return err
+		}
+		select { // The usage is the difference between two samples.
+		case <-time.After(time.Second):
+		case <-command.Context().Done():
+		}
+		return top.show(command.Context(), out, false)
+	})
+	return command
+}
+
+// topView stores the last sample.
+type topView struct {
+	leader   cli.Endpoint
+	byMemory bool
+	last     map[usageKey]usage
+}
+
+// taskUsage is a line of the view.
+type taskUsage struct {
+	usageKey
+	usage
+	cpus      float64 // in use since the last sample
+	framework string
+}
+
+func (v *topView) show(ctx context.Context, out io.Writer, colours bool) error {
+	names, err := v.leader.Directory(ctx)
+	if err != nil {
+		return err
+	}
+	agents := slices.Collect(maps.Values(names.Agents))
+	now := measure(ctx, v.leader, agents)
+	tasks := make([]taskUsage, 0, len(now))
+	for key, u := range now {
+		tasks = append(tasks, taskUsage{key, u, u.since(v.last[key]), names.Framework(key.framework)})
+	}
+	v.last = now
+	slices.SortFunc(tasks, func(a, b taskUsage) int {
+		byCPUs, byMemory := cmp.Compare(b.cpus, a.cpus), cmp.Compare(b.memory(), a.memory())
+		if v.byMemory {
+			byCPUs, byMemory = byMemory, byCPUs
+		}
+		return cmp.Or(byCPUs, byMemory, cli.Natural(a.executor, b.executor))
+	})
+	fmt.Fprintln(out, summary(agents, tasks))
+	fmt.Fprintln(out)
+	return cli.WriteTable(out, []cli.Column[taskUsage]{
+		{Name: "TASK", Text: func(t taskUsage) string { return t.executor }},
+		{Name: "FRAMEWORK", Text: func(t taskUsage) string { return t.framework }},
+		{Name: "HOST", Text: func(t taskUsage) string { return t.host }},
+		{Name: "CPUS", Right: true, Text: func(t taskUsage) string { return fmt.Sprintf("%.2f", t.cpus) }},
+		{Name: "OF", Right: true, Text: func(t taskUsage) string { return t.usage.cpus() }},
+		{Name: "MEM", Right: true, Text: func(t taskUsage) string { return cli.Megabytes(t.memory() / (1 << 20)) }},
+		{Name: "OF", Right: true, Text: func(t taskUsage) string {
+			if t.Statistics.MemLimit == nil {
+				return ""
+			}
+			return cli.Megabytes(*t.Statistics.MemLimit / (1 << 20))
+		}},
+	}, tasks, colours)
+}
+
+// summary formats the totals for the cluster.
+func summary(agents []*masterv1.Response_GetAgents_Agent, tasks []taskUsage) string {
+	var cpus, givenCPUs, usedCPUs, mem, givenMem, usedMem float64
+	for _, agent := range agents {
+		cpus += cli.Capacity(agent.GetTotalResources(), "cpus")
+		givenCPUs += cli.Capacity(agent.GetAllocatedResources(), "cpus")
+		mem += cli.Capacity(agent.GetTotalResources(), "mem")
+		givenMem += cli.Capacity(agent.GetAllocatedResources(), "mem")
+	}
+	for _, task := range tasks {
+		usedCPUs += task.cpus
+		usedMem += task.memory()
+	}
+	return fmt.Sprintf("agents: %d   cpus: %s, %s allocated, %.2f in use   memory: %s, %s allocated, %s in use", len(agents),
+		cli.Number(cpus), cli.Number(givenCPUs), usedCPUs, cli.Megabytes(mem), cli.Megabytes(givenMem), cli.Megabytes(usedMem/(1<<20)))
+}
+
+func (u usage) memory() float64 {
+	if u.Statistics.MemRSS == nil {
+		return 0
+	}
+	return *u.Statistics.MemRSS
+}
+
+// since returns the average number of CPUs in use since an earlier sample, which can be missing.
+func (u usage) since(last usage) float64 {
+	now, before := u.Statistics, last.Statistics
+	if now.SystemSecs == nil || now.UserSecs == nil || before.SystemSecs == nil || before.UserSecs == nil || now.Timestamp <= before.Timestamp {
+		return 0
+	}
+	return max(0, *now.SystemSecs+*now.UserSecs-*before.SystemSecs-*before.UserSecs) / (now.Timestamp - before.Timestamp)
+}
