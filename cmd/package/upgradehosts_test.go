@@ -109,7 +109,7 @@ func takeOver(s *site, l laptop) {
 	busy.Await("pgrep -f '^busybox sleep 4343'")
 	output, status := l.run("troupe host upgrade --timeout=2secs eve@" + busy.address)
 	expectOutput(t, output, status, 6, "has a step on "+busy.name, "--ignore_batch")
-	l.must("troupe batch cancel 1")
+	l.must("troupe batch cancel 1 && troupe host cancel")
 
 	expectOutput(t, l.killAt("installing", upgrade), 0, 0, "no app will be down", ".backup")
 	output, status = l.run(shown(t, "hosts", "troupe host upgrade"))
