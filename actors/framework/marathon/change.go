@@ -24,7 +24,9 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 	switch {
 	case refused != nil:
 	case msg.DryRun:
-		refused = m.check(&refusal.Problems{}, changes, m.groups, false)
+		if refused = checkPlanCommand(changes); refused == nil {
+			refused = m.check(&refusal.Problems{}, changes, m.groups, false)
+		}
 	default:
 		refused = m.admit(&refusal.Problems{}, changes, m.groups, msg.Force)
 	}

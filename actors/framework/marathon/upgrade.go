@@ -61,22 +61,34 @@ func (m *Marathon) requireTroupe(feature string) *pb.Refused {
 }
 
 // checkCommand refuses a Compose service that a command before 0.4.0 has converted. Such a request has no version, but lacks data that
-// later commands always send.
+// later commands always send. These commands would restart the service with other limits.
 func checkCommand(c definition.Change) *pb.Refused {
-	if !c.Asked.GetDeclared() || !definition.IsComposeService(c.Before) || !definition.IsComposeService(c.After) {
+	if !changesComposeService(c) {
 		return nil
 	}
-	var lacking string
-	switch rules := c.Before.Labels[resources.RulesLabel]; {
-	case c.IsPlanned && c.Asked.File == "" && c.After.Labels[pb.ComposeLabel] == "2":
-		// Version 0.1.0 would drop the volumes that later versions add. Its request to apply is like theirs, but follows a plan.
-		lacking = "the parameter files"
-	case rules != "" && rules != resources.MesosRules && c.After.Labels[resources.RulesLabel] == "":
-		// Versions up to 0.3.0 would restart the service with other limits.
-		lacking = "the label " + resources.RulesLabel
-	default:
+	rules := c.Before.Labels[resources.RulesLabel]
+	if rules == "" || rules == resources.MesosRules || c.After.Labels[resources.RulesLabel] != "" {
 		return nil
 	}
+	return outdatedCommand(c, "the label "+resources.RulesLabel)
+}
+
+// checkPlanCommand refuses the plan of the command of 0.1.0, which would drop the volumes that later versions add. Only plans show the
+// difference: no command names its files when it applies them.
+func checkPlanCommand(changes []definition.Change) *pb.Refused {
+	for _, c := range changes {
+		if changesComposeService(c) && c.Asked.File == "" && c.After.Labels[pb.ComposeLabel] == "2" {
+			return outdatedCommand(c, "the parameter files")
+		}
+	}
+	return nil
+}
+
+func changesComposeService(c definition.Change) bool {
+	return c.Asked.GetDeclared() && definition.IsComposeService(c.Before) && definition.IsComposeService(c.After)
+}
+
+func outdatedCommand(c definition.Change, lacking string) *pb.Refused {
 	return refusal.Invalid("Upgrade the troupe command to 0.4.0 or later; the request for %s lacks %s", c.ID, lacking)
 }
 
