@@ -15,8 +15,7 @@ import (
 const HostTaskTimeout = hosttask.StoppedAfter
 
 // ScriptVariable carries a script that is too large for the environment of a process. For a task of OnHosts, the agent writes the
-// variable's value to the executable file ScriptFile in the sandbox. Agents of version 0.2.0 can't do this, so the master refuses the
-// task there; see UnsuitableHost.
+// variable's value to the executable file ScriptFile in the sandbox.
 const ScriptVariable, ScriptFile = hosttask.ScriptVariable, hosttask.ScriptFile
 
 // OnHosts is like InGroup for a command that runs for a principal on the hosts' file system. Only that principal and the admins of /

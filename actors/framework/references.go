@@ -18,8 +18,7 @@ import (
 // group's previous one. Don't modify it afterwards. A framework that belongs to a group can publish only for that group.
 //
 // Call it for all groups in Restored, or once with an empty list. Later, call it before the Store that changes the definitions. If
-// references.NeedConfirmation is true for the change, that Store and all later ones wait until the master has stored the list. This
-// needs a master of version 0.3.0, or a connection over HTTP.
+// references.NeedConfirmation is true for the change, that Store and all later ones wait until the master has stored the list.
 func (s *Session) PublishReferences(group string, definitions ...*references.Definition) {
 	f, p := s.framework, &s.framework.references
 	group, p.used = path.Join("/", group), true

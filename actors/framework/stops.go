@@ -42,7 +42,7 @@ type Stopping interface {
 // once. Earlier requests have precedence.
 //
 // The framework keeps asking until the stop is granted or canceled, or the task has ended. It doesn't store requests for its next run.
-// Repeated calls have no effect. This needs a master of version 0.3.0.
+// Repeated calls have no effect.
 func (s *Session) StopMember(taskID string, options StopOptions) {
 	f := s.framework
 	if f.stops.byTask.Has(taskID) || f.tasks.ended.Has(taskID) {

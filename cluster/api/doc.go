@@ -16,11 +16,10 @@
 // Subpackages:
 //
 //	web                  common code for all endpoints: paths, bodies, errors
-//	scheduler, executor  the v1 APIs of frameworks and executors; stream sends their events
+//	stream               sends events to frameworks and executors
 //	operator             POST /api/v1 of masters and agents, and older endpoints that change something
 //	view                 the state from which reads are served; state writes the JSON of older endpoints
 //	files, metrics       logs and sandboxes; metrics
-//	verbosity            temporary changes of the log level
 //	marathon, chronos    the REST APIs of Marathon and Chronos
 //	gateway              common code of these two
 //	requests             custom APIs of frameworks, whose requests the scheduler handles itself
@@ -29,6 +28,8 @@
 // masterparts.go connects. They are in the folder internal:
 //
 //	handler                  common code of the parts
+//	scheduler, executor      the v1 APIs of frameworks and executors
+//	verbosity                temporary changes of the log level
 //	explainapi               problems, and reasons why something doesn't run
 //	agentapi, services       requests to agents and services; the APIs below /services
 //	workloads                the images, secrets and volumes that tasks and definitions use

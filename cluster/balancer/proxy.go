@@ -3,7 +3,7 @@
 // A Feed follows the routes and certificates in Marathon, and keeps a copy on disk. A Server accepts connections, and
 // its Proxy passes each request to a ready instance:
 //
-//	server := &proxy.Server{Feed: &proxy.Feed{…}, Listen: listen, MaxConnections: 10_000}
+//	server := &balancer.Server{Feed: &balancer.Feed{…}, Listen: listen, MaxConnections: 10_000}
 //	err := server.Run(ctx)
 //
 // The proxy reports to Marathon which removed instances still process its requests, and Marathon kills them afterwards.

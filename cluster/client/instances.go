@@ -306,14 +306,14 @@ type remembered struct {
 	number uint64
 }
 
-// Fetch implements registry.Store.
+// Fetch implements statestore.Store.
 func (r *remembered) Fetch() ([]*local.Entry, error) {
 	answer, err := r.ask(&local.InstanceCall{Call: &local.InstanceCall_Read{
 		Read: &local.ReadEntries{Framework: r.instances.framework, Epoch: r.epoch}}})
 	return answer.GetFetched().GetEntries(), err
 }
 
-// Store implements registry.Store.
+// Store implements statestore.Store.
 func (r *remembered) Store(put []*local.Entry, remove []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -327,10 +327,10 @@ type importingStore struct {
 	fetch func() ([]*local.Entry, error)
 }
 
-// Fetch implements registry.Store.
+// Fetch implements statestore.Store.
 func (s importingStore) Fetch() ([]*local.Entry, error) { return s.fetch() }
 
-// Store implements registry.Store.
+// Store implements statestore.Store.
 func (s importingStore) Store(put []*local.Entry, remove []string) error {
 	return s.store.Store(put, remove)
 }

@@ -132,7 +132,7 @@ func (k *kept) ask(question actors.Message) (actors.Message, error) {
 	return k.masters.Ask(ctx, question)
 }
 
-// Fetch implements registry.Store.
+// Fetch implements statestore.Store.
 func (k *kept) Fetch() ([]*local.Entry, error) {
 	answer, err := k.ask(&local.ReadEntries{Epoch: k.epoch})
 	if err != nil {
@@ -145,7 +145,7 @@ func (k *kept) Fetch() ([]*local.Entry, error) {
 	return fetched.Entries, nil
 }
 
-// Store implements registry.Store.
+// Store implements statestore.Store.
 func (k *kept) Store(put []*local.Entry, delete []string) error {
 	answer, err := k.ask(&local.ChangeEntries{Epoch: k.epoch, Put: put, Delete: delete})
 	if err != nil {

@@ -56,7 +56,7 @@ func CodeOf(err error) string {
 	return codeOfText(refused.StatusCode, string(refused.Body))
 }
 
-// codeOfText recognizes the refusals of servers that send no codes: Troupe 0.1.0, Mesos, Marathon and Chronos. Their texts
+// codeOfText recognizes the refusals of servers that send no codes: Mesos, Marathon and Chronos. Their texts
 // don't change anymore, so a new code needs no case here.
 func codeOfText(status int, body string) string {
 	has := func(part string) bool { return strings.Contains(body, part) }

@@ -1,6 +1,5 @@
 // Package restoreplan finds what must match the files of a restored snapshot: the other volumes of its apps, and their secrets.
-// Masters use it for the web UI. Commands call it themselves, because they also restore without a cluster, or in a cluster of version
-// 0.2.0.
+// Masters use it for the web UI. Commands call it themselves, because they also restore without a cluster.
 //
 //	apps := restoreplan.Define(listed)
 //	plan := apps.Plan(status.Snapshots, chosen)

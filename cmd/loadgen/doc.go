@@ -1,6 +1,6 @@
 // Package loadgen simulates many agents in one process, for the benchmarks and for `troupe benchmark`.
 //
-//	took, err := pretend.Fleet{Master: "127.0.0.1:5050", Agents: 5000, Complete: true}.Join(ctx)
+//	took, err := loadgen.Fleet{Master: "127.0.0.1:5050", Agents: 5000, Complete: true}.Join(ctx)
 //
 // Each agent is a separate node with its own connection, and uses the real protocol. Tasks run no processes. There are two kinds:
 //

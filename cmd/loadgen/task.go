@@ -87,7 +87,7 @@ func (t *tasks) store(ctx actors.Context, w write, record *wire.StatusUpdateReco
 
 func (t *tasks) stored(ctx actors.Context, msg *local.CheckpointStored) {
 	if msg.GetError() != "" {
-		panic(fmt.Sprintf("pretend: store an update: %s", msg.GetError()))
+		panic(fmt.Sprintf("loadgen: store an update: %s", msg.GetError()))
 	}
 	w := t.writing[msg.GetCorrelation()]
 	delete(t.writing, msg.GetCorrelation())

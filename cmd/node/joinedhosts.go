@@ -103,12 +103,12 @@ type hostsReader struct {
 	hosts *joinedHosts
 }
 
-// Store implements registry.Store.
+// Store implements statestore.Store.
 func (r hostsReader) Store(put []*local.Entry, remove []string) error {
 	return r.store.Store(put, remove)
 }
 
-// Fetch implements registry.Store.
+// Fetch implements statestore.Store.
 func (r hostsReader) Fetch() ([]*local.Entry, error) {
 	entries, err := r.store.Fetch()
 	if err != nil {

@@ -54,7 +54,7 @@ func (f *front) timedStore(store statestore.Store) statestore.Store {
 	return &timedStore{store: store, timers: f.timers, sizes: map[string]int{}, total: &f.registry, read: &f.registryRead}
 }
 
-// Fetch implements registry.Store.
+// Fetch implements statestore.Store.
 func (s *timedStore) Fetch() ([]*local.Entry, error) {
 	begin := time.Now()
 	entries, err := s.store.Fetch()
@@ -66,7 +66,7 @@ func (s *timedStore) Fetch() ([]*local.Entry, error) {
 	return entries, err
 }
 
-// Store implements registry.Store.
+// Store implements statestore.Store.
 func (s *timedStore) Store(put []*local.Entry, remove []string) error {
 	begin := time.Now()
 	if err := s.store.Store(put, remove); err != nil {

@@ -28,6 +28,7 @@ import (
 type Volumes interface {
 	Name(ctx context.Context, id string) (string, error)
 	Backup(ctx context.Context, id string, to io.Writer) error
+	BackupInUse(ctx context.Context, id string, maxPause time.Duration, to io.Writer, paused func(time.Duration)) error
 	Restore(ctx context.Context, id string, archive io.Reader) error
 }
 
@@ -99,14 +100,11 @@ func (s *Server) backUp(r *http.Request, id string, out *archiveWriter) error {
 		return fmt.Errorf("%w: max_pause=%.40q; expected a duration of at most %s", fs.ErrInvalid, text, units.FormatDuration(namedvolume.LongestPause))
 	}
 	err = s.Volumes.Backup(r.Context(), id, out)
-	volumes, canPause := s.Volumes.(interface {
-		BackupInUse(ctx context.Context, id string, maxPause time.Duration, to io.Writer, paused func(time.Duration)) error
-	})
 	var coded interface{ GetCode() string }
-	if !canPause || maxPause == 0 || !errors.As(err, &coded) || coded.GetCode() != calls.CodeVolumeInUse {
+	if maxPause == 0 || !errors.As(err, &coded) || coded.GetCode() != calls.CodeVolumeInUse {
 		return err
 	}
-	return volumes.BackupInUse(r.Context(), id, maxPause, out, func(pause time.Duration) {
+	return s.Volumes.BackupInUse(r.Context(), id, maxPause, out, func(pause time.Duration) {
 		out.Header().Set(namedvolume.PauseHeader, fmt.Sprintf("%.3f", pause.Seconds()))
 	})
 }

@@ -21,7 +21,7 @@ var allowed = map[string]string{
 
 	// Bulk data, and values that must not be recorded.
 	"cluster/api/internal/snapshotapi/runner.go":         "notifies an agent of a snapshot job, which contains keys",
-	"cluster/api/internal/services/call.go":              "saves the state of schedulers, and reads the definitions of those of version 0.2.0",
+	"cluster/api/internal/services/call.go":              "saves the state of schedulers, and reads the definitions of the original Marathon and Chronos",
 	"cluster/imagestore/client.go":                       "downloads pushed images from the masters",
 	"cluster/imagestore/nodes.go":                        "authenticates another master for the replication of images",
 	"cluster/imagestore/replication.go":                  "replicates pushed images between masters",

@@ -198,7 +198,7 @@ func listenTCP(address string, port uint16) (*net.TCPListener, error) {
 	return listener.(*net.TCPListener), nil
 }
 
-// thumbprints is the proxy.Consumer for HAProxy, which gets its routes from the labels of apps.
+// thumbprints is the balancer.Consumer for HAProxy, which gets its routes from the labels of apps.
 type thumbprints struct{ last atomic.Value }
 
 func (t *thumbprints) Use(_ map[string]*pb.Route, thumbprint string) { t.last.Store(thumbprint) }
