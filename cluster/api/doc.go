@@ -16,7 +16,6 @@
 // Subpackages:
 //
 //	web                  common code for all endpoints: paths, bodies, errors
-//	stream               sends events to frameworks and executors
 //	operator             POST /api/v1 of masters and agents, and older endpoints that change something
 //	view                 the state from which reads are served; state writes the JSON of older endpoints
 //	files, metrics       logs and sandboxes; metrics

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
-	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/internal/stream"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/wire"
