@@ -34,7 +34,7 @@ func NewCommand(more ...*cobra.Command) *cobra.Command {
 
 func withClient(command *cobra.Command, set *flags.Set, run func(c batchjobs.Client, args []string) error) {
 	cli.AtLeader(command, set, nil, func(_ *cobra.Command, leader cli.Endpoint, args []string) error {
-		return run(batchjobs.Client{leader}, args)
+		return run(batchjobs.Client{Leader: leader}, args)
 	})
 }
 

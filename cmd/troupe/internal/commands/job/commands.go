@@ -44,7 +44,7 @@ type change struct {
 }
 
 func defineChange(set *flags.Set) change {
-	return change{jobs.Client{jobs.ChronosService.Define(set)}, set.BoolP("quiet", "q", false, "don't print the state of the job after the change")}
+	return change{jobs.Client{Flags: jobs.ChronosService.Define(set)}, set.BoolP("quiet", "q", false, "don't print the state of the job after the change")}
 }
 
 // report prints the result of a change.
@@ -208,7 +208,7 @@ cluster; the credentials for Chronos come from CHRONOS_CREDENTIAL, or from its a
 		Args: cli.Arguments(1, 1, aName),
 	})
 	set := flags.On(command.Flags())
-	way, logs := jobs.Client{jobs.ChronosService.DefineAddress(set)}, taskoutput.DefineLogs(command)
+	way, logs := jobs.Client{Flags: jobs.ChronosService.DefineAddress(set)}, taskoutput.DefineLogs(command)
 	back := set.Uint("back", 0, "number of runs to go back from the last one")
 	way.Flags.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		oneRun := func() error {

@@ -197,7 +197,7 @@ are replaced, and others are kept.`,
 		Args: cli.Arguments(1, 1, "a crontab file, or - for standard input"),
 	}
 	set := flags.On(command.Flags())
-	way := jobs.Client{jobs.ChronosService.Define(set)}
+	way := jobs.Client{Flags: jobs.ChronosService.Define(set)}
 	system := set.Bool("system", false, "expect a user name in each line, as in /etc/crontab and /etc/cron.d")
 	zone := set.Text("zone", "", "time zone for crontabs that specify none (default: that of this host)")
 	show := set.Bool("print", false, "print the jobs in JSON, one per line, without importing them")

@@ -25,7 +25,7 @@ import (
 func newListCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{Use: "list", Short: "List jobs with their next run and last result", Args: cli.NoArguments})
 	set := flags.On(command.Flags())
-	way, listing := jobs.Client{jobs.ChronosService.Define(set)}, cli.DefineListing(set)
+	way, listing := jobs.Client{Flags: jobs.ChronosService.Define(set)}, cli.DefineListing(set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return cli.ForScripts(listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
 			found, err := way.Find(ctx, "")
@@ -91,7 +91,7 @@ func last(status *pb.JobStatus) string {
 
 func newHistoryCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{Use: "history NAME", Short: "List recent runs of a job, newest first", Args: cli.Arguments(1, 1, aName)})
-	way := jobs.Client{jobs.ChronosService.Define(flags.On(command.Flags()))}
+	way := jobs.Client{Flags: jobs.ChronosService.Define(flags.On(command.Flags()))}
 	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		job, err := way.Status(command.Context(), args[0])
