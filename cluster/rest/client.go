@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/consequence"
 )
 
 // Client sends requests to one server, or to the current leader.
@@ -95,6 +96,9 @@ func (c Client) request(ctx context.Context, method, path string, body any) (req
 		}
 	}
 	header := http.Header{calls.CodeHeader: {"?"}}
+	if acceptance, isSet := ctx.Value(acceptanceKey{}).(*consequence.Acceptance); isSet && method != http.MethodGet {
+		header.Set(calls.AcceptHeader, acceptance.Header())
+	}
 	var content io.Reader
 	switch body := body.(type) {
 	case nil:

@@ -4,6 +4,10 @@ package calls
 // with this header have it, so that other clients get the responses of Mesos, Marathon and Chronos.
 const CodeHeader = "Troupe-Code"
 
+// AcceptHeader lists the consequences that a request accepts; see package consequence. Troupe's own routes refuse all others. The routes
+// of Marathon do so only if the request has this header.
+const AcceptHeader = "Troupe-Accept"
+
 // Codes of refusals. Other refusals have the name of their HTTP status, such as conflict or bad_request.
 const (
 	// CodeNoLeader means that no master leads. The request had no effect.
@@ -26,6 +30,8 @@ const (
 	CodeVolumeMoving = "volume_moving"
 	// CodeUnconfirmed means that the request may lose data, and is accepted if it is repeated with a confirmation.
 	CodeUnconfirmed = "unconfirmed"
+	// CodeUnaccepted means that the change has consequences that the request doesn't accept. The request had no effect.
+	CodeUnaccepted = "unaccepted"
 	// CodeNotService means that the endpoint is only for the principals in --service_principals.
 	CodeNotService = "not_a_service"
 )

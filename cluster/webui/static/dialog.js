@@ -1,15 +1,19 @@
 // Dialogs that confirm an action.
 
 import {h} from './dom.js';
+import {capital} from './format.js';
+import {Refused, acceptance} from './request.js';
 
 /**
- * Opens a dialog and runs the action when it is confirmed. If the action fails, the dialog stays open and shows the error.
+ * Opens a dialog and runs the action when it is confirmed. If the action fails, the dialog stays open and shows the error. If a
+ * server refuses it because of consequences, the dialog lists them, and the user can accept them.
  * @param {{title: string, about?: any, fields?: any, button: string, danger?: boolean, wide?: boolean,
  *   act: (values: FormData, say: (text: string) => void, left: AbortSignal) => Promise<any>}} question
  * act: say shows the progress, and left is aborted when the dialog is closed before the end
  */
 export function ask({title, about, fields, button, danger, wide, act}) {
   const answer = h('p', {role: 'status', class: 'answer'});
+  const unaccepted = h('div', {class: 'plan'});
   const go = h('button', {class: danger ? 'danger' : 'primary'}, button);
   const left = new AbortController();
   const say = (/** @type {string} */ text, /** @type {boolean} */ wrong = false) => {
@@ -23,16 +27,21 @@ export function ask({title, about, fields, button, danger, wide, act}) {
       /** @type {any} */ (go).disabled = true;
       say('');
       try {
-        await act(new FormData(form), say, left.signal);
+        const values = new FormData(form);
+        acceptance.keys = values.getAll('accept').map(String);
+        await act(values, say, left.signal);
         dialog.close();
         dispatchEvent(new Event('done'));
       } catch (error) {
-        say(/** @type {Error} */ (error).message, true);
+        const consequences = error instanceof Refused ? error.consequences : [];
+        unaccepted.append(...consequenceFields(consequences));
+        say(consequences.length > 0 ? 'Nothing was changed. To continue, accept the consequences above.' : /** @type {Error} */ (error).message, true);
       }
+      acceptance.keys = [];
       /** @type {any} */ (go).disabled = false;
     },
   },
-  h('h2', {id: 'question'}, title), about && h('p', null, about), fields, answer,
+  h('h2', {id: 'question'}, title), about && h('p', null, about), fields, unaccepted, answer,
   h('div', {class: 'actions'}, go, h('button', {type: 'button', onclick: () => dialog.close()}, 'Cancel'))));
   const dialog = /** @type {HTMLDialogElement} */ (h('dialog', {'aria-labelledby': 'question', class: wide && 'wide-dialog', onclose() {
     left.abort();
@@ -44,6 +53,10 @@ export function ask({title, about, fields, button, danger, wide, act}) {
   first?.focus();
   first?.select?.(); // Typing replaces the current value.
 }
+
+/** Returns a checkbox for each consequence, with which the dialog's requests accept it. @param {import('./request.js').Consequence[]} all */
+export const consequenceFields = (all) => all.map(({kind, subject, text}) =>
+  field('accept', `${capital(text)}.`, {type: 'checkbox', value: `${kind}:${subject}`, required: true}));
 
 /** Returns an element for content that is loaded later. @param {Promise<any>} content */
 export function later(content) {

@@ -1,13 +1,19 @@
 // Requests to the daemon that served this page. Errors explain what to do.
 
+/** @typedef {{kind: string, subject: string, text: string}} Consequence a side effect of a change, which its request must accept */
+
 /** An unsuccessful response. */
 export class Refused extends Error {
-  /** @param {number} status @param {string} message */
-  constructor(status, message) {
+  /** @param {number} status @param {string} message @param {Consequence[]} [consequences] those that the request doesn't accept */
+  constructor(status, message, consequences = []) {
     super(message);
     this.status = status;
+    this.consequences = consequences;
   }
 }
+
+/** The consequences that the user has accepted in the open dialog, as KIND:SUBJECT. Servers refuse a change with any other. */
+export const acceptance = {keys: /** @type {string[]} */ ([])};
 
 /** Converts an error from Marathon or Chronos, which is JSON with a list of details. @param {string} text */
 function reason(text) {
@@ -53,14 +59,19 @@ export const logIn = () => location.assign(`${at('/ui/login.html')}?${new URLSea
  */
 export async function request(path, init, isHarmless = (init?.method ?? 'GET') === 'GET') {
   // With Troupe-Page, the browser doesn't ask for a password itself. With Troupe-Code, Marathon sends all fields.
-  const headers = {...init?.headers, ...(hasLogin && {'Troupe-Page': '1'}), ...(path.includes('/v2/') && {'Troupe-Code': '?'})};
+  const headers = {
+    ...init?.headers, ...(hasLogin && {'Troupe-Page': '1'}), ...((path.includes('/v2/') || !isHarmless) && {'Troupe-Code': '?'}),
+    ...(!isHarmless && {'Troupe-Accept': acceptance.keys.map(encodeURIComponent).join() || 'none'}),
+  };
   const attempt = () => fetch(at(path), {...init, headers});
   const response = await (isHarmless ? attempt().catch(attempt) : attempt()).catch((error) => {
     throw init?.signal?.aborted ? error : new Error('No response. Check that the daemon is running and that this browser can reach it.');
   });
   if (response.ok || response.type === 'opaqueredirect') return response;
   if (response.status === 401 && hasLogin) logIn();
-  throw new Refused(response.status, explain(response.status, reason((await response.text()).trim())));
+  const text = (await response.text()).trim();
+  const {consequences} = response.headers.get('Troupe-Code') === 'unaccepted' ? JSON.parse(text) : {consequences: []};
+  throw new Refused(response.status, explain(response.status, reason(text)), consequences);
 }
 
 /** Reads JSON. @param {string} path @param {RequestInit} [init] @returns {Promise<any>} */
