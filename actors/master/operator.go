@@ -60,6 +60,9 @@ func (m *Master) operatorCall(ctx actors.Context, msg *local.HandleOperatorCall)
 	case masterv1.Call_REACTIVATE_AGENT:
 		return m.reactivateAgent(ctx, call.GetReactivateAgent().GetAgentId())
 	case masterv1.Call_DRAIN_AGENT:
+		if m.refusesRemoval(ctx, msg) {
+			return answeredLater
+		}
 		return m.drainAgent(ctx, call.GetDrainAgent(), msg.GetIgnoreDisruptionLimit(), ctx.Sender())
 	case masterv1.Call_MARK_AGENT_GONE:
 		return m.markAgentGone(ctx, call.GetMarkAgentGone().GetAgentId())

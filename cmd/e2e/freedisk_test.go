@@ -80,7 +80,7 @@ func TestVolumesAreDeletedOnFullDisk(t *testing.T) {
 	c.await("impeded", "agents")
 	c.await("/data +ready", "volume", "list")
 	fill()
-	c.succeeds("^/data: deleted\n(.* is being deleted on host1\n)*$", "volume", "delete", "data")
+	c.succeeds("^/data: deleted\n(.* is being deleted on host1\n)*$", "volume", "delete", "data", "--yes")
 	c.await(" active ", "agents")
 	if left := volumes("*"); len(left) > 0 {
 		t.Errorf("remaining volumes: %q", left)
@@ -102,7 +102,7 @@ func TestGenerationIsDeletedOnFullDisk(t *testing.T) {
 	c.await("impeded", "agents")
 	c.succeeds("", "app", "run", "web", "--command=exec sleep 1000", "--cpus=0.1", "--mem=32", "--detach")
 	c.await("agent host1 can't launch tasks", "why", "/web")
-	c.succeeds("/data@1", "volume", "delete", "data@1")
+	c.succeeds("/data@1", "volume", "delete", "data@1", "--yes")
 	c.await(" active ", "agents")
 	c.await(`SNAPSHOT\n/data +ready +host1 .*\n$`, "volume", "list")
 }

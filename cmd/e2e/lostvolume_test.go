@@ -46,16 +46,16 @@ func TestVolumeOnGoneHostIsRemoved(t *testing.T) {
 	c := startVolumeCluster(t)
 	c.succeeds("ready on host1", "volume", "create", "data", "--host=host1")
 	user := sitDown(t, "drain", "--mark_gone", "host1", "--master="+c.master.address)
-	user.sees("left behind on host1: volume /data (the only copy)")
-	user.sees("Remove host1 anyway? [y/N]")
+	user.sees("the volume /data (the only copy) is left behind on host1")
+	user.sees("Continue? [y/N]")
 	user.types("n\n")
 	user.leavesWith(1)
 	c.succeeds("host1 +active", "agents")
 
 	c.hosts["host1"].kill(syscall.SIGKILL)
-	c.succeeds("(?s)agent host1: gone.*volume /data ", "drain", "--mark_gone", "host1")
+	c.succeeds("agent host1: gone", "drain", "--mark_gone", "host1", "--accept=leave-data:/data")
 	c.await("/data +unavailable", "volume", "list")
-	c.succeeds("/data: deleted from the list; its files were not found, and are deleted if they return to host1", "volume", "delete", "data")
+	c.succeeds("/data: deleted from the list; its files were not found, and are deleted if they return to host1", "volume", "delete", "data", "--yes")
 	c.succeeds("^VOLUME .*\n$", "volume", "list")
 }
 

@@ -113,7 +113,7 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	c.succeeds("deleted", "app", "delete", "shop/db")
 	runDB()
 	rows("shop/db", "xxx")
-	c.succeeds("", "app", "run", "shop/reader", "--file="+checked, "--volume=data:files", "--command=exec sleep 1000")
+	c.succeeds("", "app", "run", "shop/reader", "--file="+checked, "--volume=data:files", "--accept=second-writer:/shop/data", "--command=exec sleep 1000")
 	rows("shop/reader", "xxx")
 	c.fails("in use by /shop/db, /shop/reader", "volume", "delete", "shop/data")
 	c.succeeds("", "app", "delete", "shop/reader")
@@ -154,7 +154,7 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	c.await(`/shop/data@1 +copy +host1 .*\n/shop/data +ready +host2`, "volume", "list")
 	runDB()
 	rows("shop/db", "xxxxx")
-	c.succeeds("/shop/data@1: deleted", "volume", "delete", "shop/data@1")
+	c.succeeds("/shop/data@1: deleted", "volume", "delete", "shop/data@1", "--yes")
 	c.fails("does not exist", "volume", "backup", "shop/data@1", backup)
 }
 
@@ -197,8 +197,8 @@ func TestUnwatchedWritesAndOversizedVolume(t *testing.T) {
 	for name := range hosts {
 		c.await("ready on host3", "volume", "restore", name, "--empty", "--host=host3", "--detach")
 	}
-	c.succeeds("", "volume", "delete", "killed@1")
-	c.succeeds("", "volume", "delete", "hung@1")
+	c.succeeds("", "volume", "delete", "killed@1", "--yes")
+	c.succeeds("", "volume", "delete", "hung@1", "--yes")
 	eventually(t, "the records are outdated", func() error { return errorUnless(time.Since(stopped) > 8*time.Second) })
 	for _, name := range []string{"killed", "hung"} {
 		syscall.Kill(pids[name], syscall.SIGUSR1)
@@ -332,7 +332,7 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 	var own struct{ Tasks []struct{ ID string } }
 	c.marathon.request("GET", "/v2/apps/shop/own/tasks", "", http.StatusOK, &own)
 	c.fails("does not exist", "app", "wipe", "shop/own", "other")
-	c.succeeds("given up", "app", "wipe", "shop/own", own.Tasks[0].ID)
+	c.succeeds("given up", "app", "wipe", "shop/own", own.Tasks[0].ID, "--yes")
 	c.await("^x$", "exec", "shop/own", "--", "cat", "files/rows")
 }
 
@@ -354,7 +354,7 @@ func TestJobWritesToNamedVolume(t *testing.T) {
 	c.await("job dump has failed, last on host2", "trouble")
 	c.fails("in use by the jobs dump", "volume", "delete", "shop/dumps")
 	c.succeeds("", "job", "delete", "dump")
-	c.succeeds("/shop/dumps: deleted", "volume", "delete", "shop/dumps")
+	c.succeeds("/shop/dumps: deleted", "volume", "delete", "shop/dumps", "--yes")
 }
 
 // The volumes of a host outlive its checkpoint. A copy that takes their place while a task runs is not used.
@@ -588,15 +588,15 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	c.succeeds("(?s)warning: the backup replaces .*, which is no archive of a volume.*is not compressed", "volume", "backup", "shop/data", link)
 	c.succeeds("this is an archive of /shop/data", "volume", "restore", "other", target)
 	c.succeeds(`creates the volume /shop/db, .* \(the app /shop/db has the volume /shop/data\)`, "volume", "restore", "shop/db", "--empty")
-	c.succeeds("", "volume", "delete", "shop/db")
+	c.succeeds("", "volume", "delete", "shop/db", "--yes")
 	for question, args := range map[string][]string{
 		"although this is an archive of /shop/data, not of /other?":                {"volume", "restore", "other", archive},
 		"which is an archive of /shop/data?":                                       {"volume", "backup", "spare", archive},
 		"which is no archive of a volume?":                                         {"volume", "backup", "spare", group},
-		"deletes the volumes of /shop/own and their data: files on host":           {"app", "delete", "shop/own"},
-		"Removing app /shop/own deletes its volumes and their data: files on host": {"apply", "--prune", group},
+		"app /shop/own loses its volumes and their data: files on host":           {"app", "delete", "shop/own"},
+		"! app /shop/own loses its volumes and their data: files on host": {"apply", "--prune", group},
 		"app /shop/db leaves the volume /shop/data, which has data":                {"app", "update", "shop/db", "--volume=dada:files"},
-		"Delete /spare on host1 and all its data?":                                 {"volume", "delete", "spare"},
+		"the volume /spare on host1 is deleted with all its data":                                 {"volume", "delete", "spare"},
 	} {
 		p := sitDown(t, append(args, master)...)
 		p.sees(question)
@@ -614,12 +614,13 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/#/apps/shop/own"}, nil)
 	b.awaitText("App /shop/own")
 	b.press("Delete…")
-	b.awaitText("these volumes and their data are deleted: files of /shop/own")
+	b.press("Delete")
+	b.awaitText("/shop/own loses its volumes and their data: files on host")
 	b.fits("app-destroy-volumes", os.Getenv("PICTURES"))
 	if valid := b.eval("String(document.querySelector('dialog form').checkValidity())"); valid != "false" {
 		t.Error("the app can be destroyed without a confirmation for its volumes")
 	}
-	b.eval("document.querySelector('dialog [name=volumes]').click()")
+	b.accept("delete-data:/shop/own")
 	b.press("Delete")
 	b.awaitGone("/shop/own")
 	b.clickOn("nav a", "Volumes")
@@ -670,7 +671,7 @@ func (c *shared) testVolumes(t *testing.T) {
 		got := c.troupe(t, "token:ci", "volume", "restore", "shop/dumps", backup)
 		return errorUnless(got.status == 0, got)
 	})
-	c.must(t, "token:ci", "volume", "delete", "shop/dumps@1")
+	c.must(t, "token:ci", "volume", "delete", "shop/dumps@1", "--yes")
 }
 
 // A local cluster keeps its volumes when it is restarted with other settings, which gives its agent a new ID.

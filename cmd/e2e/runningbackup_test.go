@@ -154,7 +154,7 @@ func TestBackupsOfRunningPostgreSQL(t *testing.T) {
 			c.await("^1\n", client("check", `psql -tAc "`+balanced+`"`)...)
 			c.succeeds("", client("check", "pg_amcheck --install-missing --heapallindexed --table='pgbench_*'")...)
 			c.succeeds("", "app", "delete", "check")
-			c.await("deleted", "volume", "delete", "restored")
+			c.await("deleted", "volume", "delete", "restored", "--yes")
 		}
 		select {
 		case err := <-load:

@@ -79,24 +79,26 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.await("^start /shop/db\nstop\nstart /shop/pg\nstop\nstart /shop/pg\n$", "exec", "shop/pg", "--", "cat", "files/log")
 	c.fails("no earlier version that worked", "app", "rollback", "shop/pg")
 
-	c.succeeds("app /shop/second: running", "apply", group("data", "pg", "second"))
-	c.succeeds(`"name":"data".* → .*"name":"dada".*\n +! leaves the volume /shop/data, which has data\n +! gets the new, empty volume /shop/dada\n`,
+	c.succeeds("app /shop/second: running", "apply", "--accept=second-writer:/shop/data", group("data", "pg", "second"))
+	c.succeeds(`gets the new, empty volume /shop/dada\n.*"name":"data".* → .*"name":"dada".*\n +! leaves the volume /shop/data, which has data\n`,
 		"plan", group("dada", "pg"))
-	c.succeeds("warning: app /shop/pg leaves the volume /shop/data", "apply", group("dada", "pg"))
+	c.succeeds("app /shop/pg: running", "apply", "--accept=leave-data:/shop/data", group("dada", "pg"))
 	c.succeeds(`creates the volume /data, which doesn't exist yet \(did you mean /shop/data\?\)`, "volume", "restore", "data", "--empty")
 	c.succeeds(`creates the volume /ship/data, which doesn't exist yet\n`, "volume", "restore", "ship/data", "--empty")
 
 	c.await("", "job", "list")
 	c.succeeds("", "apply", writeTemporary(t, []byte("id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit}]")))
 	const dump = "id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit, container: {type: MESOS, volumes: [{containerPath: out, persistent: {name: %s}}]}}]"
-	c.succeeds("warning: job dump writes to the volume /shop/data at the same time as /shop/second\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "data")))
+	c.fails("job dump writes to the volume /shop/data at the same time as /shop/second\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "data")))
+	c.succeeds("job dump: changed", "apply", "--accept=second-writer:/shop/data", writeTemporary(t, fmt.Appendf(nil, dump, "data")))
 	edit := func(old, edited string) string {
 		return writeTemporary(t, fmt.Appendf(nil, strings.Replace(dump, old, edited, 1), "data"))
 	}
 	c.succeeds("! gets the volume data at other instead of out\n", "plan", edit("containerPath: out", "containerPath: other"))
 	c.succeeds("! has no command, and writes to the volume /shop/data at the same time as /shop/second", "plan",
 		edit("command: exit, container: {", "shell: false, container: {image: postgres, "))
-	c.succeeds("warning: job dump no longer writes to the volume data\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "dada")))
+	c.fails("job dump no longer writes to the volume data\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "dada")))
+	c.succeeds("job dump: changed", "apply", "--accept=leave-data:dump", "--accept=second-writer:/shop/dada", writeTemporary(t, fmt.Appendf(nil, dump, "dada")))
 	c.succeeds("", "secret", "set", "shop/password", "--file="+writeTemporary(t, []byte("value")))
 	c.succeeds("(?s)volume /shop/data stays.*job dump stays.*secret shop/password stays", "app", "delete", "--group", "shop")
 
@@ -104,9 +106,9 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.succeeds("", "plan", "--save="+plan, group("data", "db"))
 	c.await("ready", "volume", "restore", "shop/dada", "--empty")
 	c.succeeds("/shop/dada@1 is kept, because /shop/dada is still empty", "volume", "prune", "--yes")
-	c.await("", "volume", "delete", "shop/data")
+	c.await("", "volume", "delete", "shop/data", "--yes")
 	c.succeeds("", "job", "delete", "dump")
-	c.await("", "volume", "delete", "shop/dada")
+	c.await("", "volume", "delete", "shop/dada", "--yes")
 	c.succeeds("/shop/dada@1 is kept, because /shop/dada has no current generation", "volume", "prune", "--yes")
 	c.fails("the volume /shop/data has lost its data since the plan was made", "apply", plan)
 }
@@ -128,26 +130,4 @@ func TestExecFailsWithItsInput(t *testing.T) {
 		t.Errorf("got %v: %s", err, output)
 	}
 	c.fails("", "exec", "db", "--", "test", "-e", "committed")
-}
-
-// The form of an app requires a confirmation before the app leaves its data.
-func TestWebUIConfirmsEffectsOnData(t *testing.T) {
-	t.Parallel()
-	hosttest.Long(t)
-	c := startVolumeCluster(t)
-	c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"cpus": 0.1, "mem": 32, `+startedOnce+`}`)), "--volume=data:files", "--command=exec sleep 1000")
-	b := openBrowser(t)
-	b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/"}, nil)
-	b.awaitText("All apps")
-	b.visit("#/apps/db")
-	b.press("Edit…")
-	b.press("Edit as JSON")
-	b.awaitText("Nothing to change.")
-	b.fill("json", b.eval(`document.querySelector('dialog [name=json]').value.replace('"name": "data"', '"name": "dada"')`))
-	b.press("Deploy")
-	b.awaitText("I understand that the app leaves the volume /data, which has data", "I understand that the app gets the new, empty volume /dada")
-	c.succeeds("SNAPSHOT\n/data .*/db .*\n$", "volume", "list")
-	b.eval(`document.querySelectorAll('dialog .plan input').forEach((box) => box.click())`)
-	b.press("Deploy")
-	c.await("/dada +ready", "volume", "list")
 }

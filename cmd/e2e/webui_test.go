@@ -130,6 +130,11 @@ func TestWebUI(t *testing.T) {
 	b.fill("limit.cpus", "2")
 	b.press("Set")
 	b.awaitText("shop", "CPUs 2")
+	b.press("Set quota…") // The empty fields keep their values.
+	b.fill("role", "shop")
+	b.fill("limit.disk", "2048")
+	b.press("Set")
+	b.awaitText("CPUs 2", "Disk 2 GB")
 
 	b.visit("#/maintenance")
 	b.press("Schedule maintenance…")

@@ -10,10 +10,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 )
 
 var (
@@ -186,6 +189,10 @@ func (o *operator) troupe(format string, arguments ...any) (string, int) {
 	return o.troupeOn(o.terminal(), format, arguments...)
 }
 
+// acceptFlags matches the flags with which a refused command succeeds.
+var acceptFlags = regexp.MustCompile(`repeat the command with (--accept=.*)`)
+
+// troupeOn runs a command, and accepts its consequences. The checks must hold even for an operator who doesn't read them.
 func (o *operator) troupeOn(h *host, format string, arguments ...any) (string, int) {
 	line := cmp.Or(o.interruption, "timeout 25") + " troupe " + fmt.Sprintf(format, arguments...)
 	logf("%s$ %s", h.name, line)
@@ -195,6 +202,10 @@ func (o *operator) troupeOn(h *host, format string, arguments ...any) (string, i
 	}
 	logf("status %d: %s", status, output)
 	o.counts["commands"]++
+	if needed := acceptFlags.FindStringSubmatch(output); needed != nil && status == cli.StatusRefused {
+		o.counts["commands with accepted consequences"]++
+		return o.troupeOn(h, "%s %s", fmt.Sprintf(format, arguments...), needed[1])
+	}
 	if status != 0 {
 		o.counts["commands that failed, were refused or were interrupted"]++
 	}

@@ -28,8 +28,6 @@ const (
 	CodeVolumeInUse = "volume_in_use"
 	// CodeVolumeMoving means that the volume is being moved to another host. The request can be repeated afterwards.
 	CodeVolumeMoving = "volume_moving"
-	// CodeUnconfirmed means that the request may lose data, and is accepted if it is repeated with a confirmation.
-	CodeUnconfirmed = "unconfirmed"
 	// CodeUnaccepted means that the change has consequences that the request doesn't accept. The request had no effect.
 	CodeUnaccepted = "unaccepted"
 	// CodeNotService means that the endpoint is only for the principals in --service_principals.

@@ -71,13 +71,13 @@ func (a *Acceptance) Missing(all []*Consequence) (missing []*Consequence) {
 	return missing
 }
 
-// none is the header of a request that accepts nothing. Proxies may drop an empty header.
-const none = "none"
+// None is the header of a request that accepts nothing. Proxies may drop an empty header.
+const None = "none"
 
 // Header returns the value of calls.AcceptHeader: the percent-encoded keys, separated by commas.
 func (a *Acceptance) Header() string {
 	if len(a.GetKeys()) == 0 {
-		return none
+		return None
 	}
 	var escaped []string
 	for _, key := range a.Keys {

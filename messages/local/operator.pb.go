@@ -7,6 +7,7 @@
 package local
 
 import (
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	master "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -33,8 +34,10 @@ type HandleOperatorCall struct {
 	Rights []*Rights `protobuf:"bytes,3,rep,name=rights" json:"rights,omitempty"`
 	// For DRAIN_AGENT: don't wait for the members of sets.
 	IgnoreDisruptionLimit bool `protobuf:"varint,4,opt,name=ignore_disruption_limit,json=ignoreDisruptionLimit" json:"ignore_disruption_limit,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// For DRAIN_AGENT: refuse other consequences. It is absent for the calls of Mesos' API.
+	Acceptance    *consequence.Acceptance `protobuf:"bytes,5,opt,name=acceptance" json:"acceptance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HandleOperatorCall) Reset() {
@@ -93,6 +96,13 @@ func (x *HandleOperatorCall) GetIgnoreDisruptionLimit() bool {
 		return x.IgnoreDisruptionLimit
 	}
 	return false
+}
+
+func (x *HandleOperatorCall) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
+	}
+	return nil
 }
 
 // gateway to master: kill a task as its framework would. Response: CallAnswered with status 200 after the agent was
@@ -361,12 +371,15 @@ var File_local_operator_proto protoreflect.FileDescriptor
 
 const file_local_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x14local/operator.proto\x12\ftroupe.local\x1a\x1cmesos/v1/master/master.proto\x1a\x14mesos/v1/mesos.proto\x1a\x12local/rights.proto\"\xc3\x01\n" +
+	"\x14local/operator.proto\x12\ftroupe.local\x1a\x1dconsequence/consequence.proto\x1a\x1cmesos/v1/master/master.proto\x1a\x14mesos/v1/mesos.proto\x1a\x12local/rights.proto\"\x83\x02\n" +
 	"\x12HandleOperatorCall\x12)\n" +
 	"\x04call\x18\x01 \x01(\v2\x15.mesos.v1.master.CallR\x04call\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12,\n" +
 	"\x06rights\x18\x03 \x03(\v2\x14.troupe.local.RightsR\x06rights\x126\n" +
-	"\x17ignore_disruption_limit\x18\x04 \x01(\bR\x15ignoreDisruptionLimit\"\xdf\x01\n" +
+	"\x17ignore_disruption_limit\x18\x04 \x01(\bR\x15ignoreDisruptionLimit\x12>\n" +
+	"\n" +
+	"acceptance\x18\x05 \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\"\xdf\x01\n" +
 	"\x13KillTaskForOperator\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12)\n" +
 	"\atask_id\x18\x02 \x01(\v2\x10.mesos.v1.TaskIDR\x06taskId\x125\n" +
@@ -406,30 +419,32 @@ func file_local_operator_proto_rawDescGZIP() []byte {
 
 var file_local_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_local_operator_proto_goTypes = []any{
-	(*HandleOperatorCall)(nil),  // 0: troupe.local.HandleOperatorCall
-	(*KillTaskForOperator)(nil), // 1: troupe.local.KillTaskForOperator
-	(*CountFrameworks)(nil),     // 2: troupe.local.CountFrameworks
-	(*FrameworksCounted)(nil),   // 3: troupe.local.FrameworksCounted
-	(*FrameworkCounted)(nil),    // 4: troupe.local.FrameworkCounted
-	(*master.Call)(nil),         // 5: mesos.v1.master.Call
-	(*Rights)(nil),              // 6: troupe.local.Rights
-	(*v1.FrameworkID)(nil),      // 7: mesos.v1.FrameworkID
-	(*v1.TaskID)(nil),           // 8: mesos.v1.TaskID
-	(*v1.KillPolicy)(nil),       // 9: mesos.v1.KillPolicy
+	(*HandleOperatorCall)(nil),     // 0: troupe.local.HandleOperatorCall
+	(*KillTaskForOperator)(nil),    // 1: troupe.local.KillTaskForOperator
+	(*CountFrameworks)(nil),        // 2: troupe.local.CountFrameworks
+	(*FrameworksCounted)(nil),      // 3: troupe.local.FrameworksCounted
+	(*FrameworkCounted)(nil),       // 4: troupe.local.FrameworkCounted
+	(*master.Call)(nil),            // 5: mesos.v1.master.Call
+	(*Rights)(nil),                 // 6: troupe.local.Rights
+	(*consequence.Acceptance)(nil), // 7: troupe.consequence.Acceptance
+	(*v1.FrameworkID)(nil),         // 8: mesos.v1.FrameworkID
+	(*v1.TaskID)(nil),              // 9: mesos.v1.TaskID
+	(*v1.KillPolicy)(nil),          // 10: mesos.v1.KillPolicy
 }
 var file_local_operator_proto_depIdxs = []int32{
-	5, // 0: troupe.local.HandleOperatorCall.call:type_name -> mesos.v1.master.Call
-	6, // 1: troupe.local.HandleOperatorCall.rights:type_name -> troupe.local.Rights
-	7, // 2: troupe.local.KillTaskForOperator.framework_id:type_name -> mesos.v1.FrameworkID
-	8, // 3: troupe.local.KillTaskForOperator.task_id:type_name -> mesos.v1.TaskID
-	9, // 4: troupe.local.KillTaskForOperator.kill_policy:type_name -> mesos.v1.KillPolicy
-	6, // 5: troupe.local.KillTaskForOperator.rights:type_name -> troupe.local.Rights
-	4, // 6: troupe.local.FrameworksCounted.frameworks:type_name -> troupe.local.FrameworkCounted
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	5,  // 0: troupe.local.HandleOperatorCall.call:type_name -> mesos.v1.master.Call
+	6,  // 1: troupe.local.HandleOperatorCall.rights:type_name -> troupe.local.Rights
+	7,  // 2: troupe.local.HandleOperatorCall.acceptance:type_name -> troupe.consequence.Acceptance
+	8,  // 3: troupe.local.KillTaskForOperator.framework_id:type_name -> mesos.v1.FrameworkID
+	9,  // 4: troupe.local.KillTaskForOperator.task_id:type_name -> mesos.v1.TaskID
+	10, // 5: troupe.local.KillTaskForOperator.kill_policy:type_name -> mesos.v1.KillPolicy
+	6,  // 6: troupe.local.KillTaskForOperator.rights:type_name -> troupe.local.Rights
+	4,  // 7: troupe.local.FrameworksCounted.frameworks:type_name -> troupe.local.FrameworkCounted
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_local_operator_proto_init() }

@@ -7,6 +7,7 @@
 package local
 
 import (
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	_ "github.com/troupe-project/troupe/messages/mesos/v1"
 	executor "github.com/troupe-project/troupe/messages/mesos/v1/executor"
 	scheduler "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -262,9 +263,11 @@ func (x *HandleFrameworkMessage) GetMessage() *wire.FrameworkMessage {
 // The result of a call as an HTTP status and body: 200 for a SUBSCRIBE whose events follow, 202 for an accepted call,
 // otherwise an error with a message.
 type CallAnswered struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Status        uint32                 `protobuf:"varint,1,opt,name=status" json:"status,omitempty"`
-	Message       string                 `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Status  uint32                 `protobuf:"varint,1,opt,name=status" json:"status,omitempty"`
+	Message string                 `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
+	// Those that an operator's call doesn't accept.
+	Consequences  []*consequence.Consequence `protobuf:"bytes,3,rep,name=consequences" json:"consequences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,6 +314,13 @@ func (x *CallAnswered) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *CallAnswered) GetConsequences() []*consequence.Consequence {
+	if x != nil {
+		return x.Consequences
+	}
+	return nil
 }
 
 // The last message to a stream actor: close the response after sending all previous events.
@@ -362,7 +372,7 @@ var File_local_scheduling_proto protoreflect.FileDescriptor
 
 const file_local_scheduling_proto_rawDesc = "" +
 	"\n" +
-	"\x16local/scheduling.proto\x12\ftroupe.local\x1a\x11local/offer.proto\x1a\x12local/rights.proto\x1a\x14mesos/v1/mesos.proto\x1a mesos/v1/executor/executor.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x15wire/frameworks.proto\x1a\x10wire/tasks.proto\"\xf0\x02\n" +
+	"\x16local/scheduling.proto\x12\ftroupe.local\x1a\x1dconsequence/consequence.proto\x1a\x11local/offer.proto\x1a\x12local/rights.proto\x1a\x14mesos/v1/mesos.proto\x1a mesos/v1/executor/executor.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x15wire/frameworks.proto\x1a\x10wire/tasks.proto\"\xf0\x02\n" +
 	"\x13HandleSchedulerCall\x12,\n" +
 	"\x04call\x18\x01 \x01(\v2\x18.mesos.v1.scheduler.CallR\x04call\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
@@ -382,10 +392,11 @@ const file_local_scheduling_proto_rawDesc = "" +
 	"stream_pid\x18\x03 \x01(\tR\tstreamPid\"o\n" +
 	"\x16HandleFrameworkMessage\x12\x1c\n" +
 	"\tscheduler\x18\x01 \x01(\tR\tscheduler\x127\n" +
-	"\amessage\x18\x02 \x01(\v2\x1d.troupe.wire.FrameworkMessageR\amessage\"@\n" +
+	"\amessage\x18\x02 \x01(\v2\x1d.troupe.wire.FrameworkMessageR\amessage\"\x85\x01\n" +
 	"\fCallAnswered\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"%\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12C\n" +
+	"\fconsequences\x18\x03 \x03(\v2\x1f.troupe.consequence.ConsequenceR\fconsequences\"%\n" +
 	"\vCloseStream\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reasonB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
@@ -403,17 +414,18 @@ func file_local_scheduling_proto_rawDescGZIP() []byte {
 
 var file_local_scheduling_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_local_scheduling_proto_goTypes = []any{
-	(*HandleSchedulerCall)(nil),    // 0: troupe.local.HandleSchedulerCall
-	(*HandleExecutorCall)(nil),     // 1: troupe.local.HandleExecutorCall
-	(*HandleFrameworkMessage)(nil), // 2: troupe.local.HandleFrameworkMessage
-	(*CallAnswered)(nil),           // 3: troupe.local.CallAnswered
-	(*CloseStream)(nil),            // 4: troupe.local.CloseStream
-	(*scheduler.Call)(nil),         // 5: mesos.v1.scheduler.Call
-	(*DeclineOffers)(nil),          // 6: troupe.local.DeclineOffers
-	(*Rights)(nil),                 // 7: troupe.local.Rights
-	(*wire.ReportTroubles)(nil),    // 8: troupe.wire.ReportTroubles
-	(*executor.Call)(nil),          // 9: mesos.v1.executor.Call
-	(*wire.FrameworkMessage)(nil),  // 10: troupe.wire.FrameworkMessage
+	(*HandleSchedulerCall)(nil),     // 0: troupe.local.HandleSchedulerCall
+	(*HandleExecutorCall)(nil),      // 1: troupe.local.HandleExecutorCall
+	(*HandleFrameworkMessage)(nil),  // 2: troupe.local.HandleFrameworkMessage
+	(*CallAnswered)(nil),            // 3: troupe.local.CallAnswered
+	(*CloseStream)(nil),             // 4: troupe.local.CloseStream
+	(*scheduler.Call)(nil),          // 5: mesos.v1.scheduler.Call
+	(*DeclineOffers)(nil),           // 6: troupe.local.DeclineOffers
+	(*Rights)(nil),                  // 7: troupe.local.Rights
+	(*wire.ReportTroubles)(nil),     // 8: troupe.wire.ReportTroubles
+	(*executor.Call)(nil),           // 9: mesos.v1.executor.Call
+	(*wire.FrameworkMessage)(nil),   // 10: troupe.wire.FrameworkMessage
+	(*consequence.Consequence)(nil), // 11: troupe.consequence.Consequence
 }
 var file_local_scheduling_proto_depIdxs = []int32{
 	5,  // 0: troupe.local.HandleSchedulerCall.call:type_name -> mesos.v1.scheduler.Call
@@ -422,11 +434,12 @@ var file_local_scheduling_proto_depIdxs = []int32{
 	8,  // 3: troupe.local.HandleSchedulerCall.report:type_name -> troupe.wire.ReportTroubles
 	9,  // 4: troupe.local.HandleExecutorCall.call:type_name -> mesos.v1.executor.Call
 	10, // 5: troupe.local.HandleFrameworkMessage.message:type_name -> troupe.wire.FrameworkMessage
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	11, // 6: troupe.local.CallAnswered.consequences:type_name -> troupe.consequence.Consequence
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_local_scheduling_proto_init() }

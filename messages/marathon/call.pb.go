@@ -7,6 +7,7 @@
 package marathon
 
 import (
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -143,7 +144,9 @@ type Refused struct {
 	// The deployments that conflict with the change.
 	Deployments []string `protobuf:"bytes,4,rep,name=deployments" json:"deployments,omitempty"`
 	// A code of package calls; empty if the status says it all.
-	Code          string `protobuf:"bytes,5,opt,name=code" json:"code,omitempty"`
+	Code string `protobuf:"bytes,5,opt,name=code" json:"code,omitempty"`
+	// Those that the request doesn't accept.
+	Consequences  []*consequence.Consequence `protobuf:"bytes,6,rep,name=consequences" json:"consequences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,6 +214,13 @@ func (x *Refused) GetCode() string {
 		return x.Code
 	}
 	return ""
+}
+
+func (x *Refused) GetConsequences() []*consequence.Consequence {
+	if x != nil {
+		return x.Consequences
+	}
+	return nil
 }
 
 type Problem struct {
@@ -1241,8 +1251,9 @@ type ChangeApps struct {
 	// --min_running_time says.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,5,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
 	// Only return the effect of the changes.
-	DryRun bool          `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
-	Caller *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	DryRun     bool                    `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
+	Caller     *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	// NAME@DIGEST. Apps with the image NAME get this digest, in a new version if they have another one.
 	Images []string `protobuf:"bytes,7,rep,name=images" json:"images,omitempty"`
 	// New versions keep the images of the previous ones.
@@ -1330,6 +1341,13 @@ func (x *ChangeApps) GetDryRun() bool {
 func (x *ChangeApps) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
+	}
+	return nil
+}
+
+func (x *ChangeApps) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
 	}
 	return nil
 }
@@ -1558,7 +1576,7 @@ type UnlistedApp struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	// If the app is removed, that happens before these apps start.
 	Successors []*Successor `protobuf:"bytes,2,rep,name=successors" json:"successors,omitempty"`
-	// The named volumes to which it writes, and no app of the request does.
+	// The named volumes to which it writes, and no other listed or existing app does.
 	LeftVolumes   []string `protobuf:"bytes,3,rep,name=left_volumes,json=leftVolumes" json:"left_volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1821,13 +1839,16 @@ func (x *PlannedChange) GetWarnings() []*VolumeEffect {
 // What a change of an app means for the data in a named volume.
 type VolumeEffect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	// The volume, the path of a host, or else the app.
+	Name string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
 	// A sentence without its subject, which is the app.
 	Text string `protobuf:"bytes,2,opt,name=text" json:"text,omitempty"`
-	// The change can be a mistake that endangers data, so the user should confirm it.
+	// The effect needs the user's attention, even if it has no kind.
 	Warning bool `protobuf:"varint,3,opt,name=warning" json:"warning,omitempty"`
 	// The effect is that the volume has no data.
-	Empty         bool `protobuf:"varint,4,opt,name=empty" json:"empty,omitempty"`
+	Empty bool `protobuf:"varint,4,opt,name=empty" json:"empty,omitempty"`
+	// The effect is a consequence of this kind, with the subject `name`; empty if no request has to accept it.
+	Kind          string `protobuf:"bytes,5,opt,name=kind" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1888,6 +1909,13 @@ func (x *VolumeEffect) GetEmpty() bool {
 		return x.Empty
 	}
 	return false
+}
+
+func (x *VolumeEffect) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
 }
 
 type AppsChanged struct {
@@ -1974,8 +2002,9 @@ type KillTasks struct {
 	// The id is that of a pod, and `ids` are those of its instances.
 	Pod bool `protobuf:"varint,6,opt,name=pod" json:"pod,omitempty"`
 	// Also remove the persistent volumes and reservations of the tasks.
-	Wipe          bool          `protobuf:"varint,7,opt,name=wipe" json:"wipe,omitempty"`
-	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Wipe          bool                    `protobuf:"varint,7,opt,name=wipe" json:"wipe,omitempty"`
+	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2062,6 +2091,13 @@ func (x *KillTasks) GetWipe() bool {
 func (x *KillTasks) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
+	}
+	return nil
+}
+
+func (x *KillTasks) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
 	}
 	return nil
 }
@@ -2340,8 +2376,9 @@ type CancelDeployment struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Force bool                   `protobuf:"varint,2,opt,name=force" json:"force,omitempty"`
 	// See ChangeApps.
-	MinRunningTime *durationpb.Duration `protobuf:"bytes,3,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
-	Caller         *local.Caller        `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	MinRunningTime *durationpb.Duration    `protobuf:"bytes,3,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
+	Caller         *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance     *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2400,6 +2437,13 @@ func (x *CancelDeployment) GetMinRunningTime() *durationpb.Duration {
 func (x *CancelDeployment) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
+	}
+	return nil
+}
+
+func (x *CancelDeployment) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
 	}
 	return nil
 }
@@ -3501,13 +3545,14 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x16marathon/rollout.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\xa5\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x16marathon/rollout.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\xea\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
 	"\adetails\x18\x03 \x03(\v2\x18.troupe.marathon.ProblemR\adetails\x12 \n" +
 	"\vdeployments\x18\x04 \x03(\tR\vdeployments\x12\x12\n" +
-	"\x04code\x18\x05 \x01(\tR\x04code\"5\n" +
+	"\x04code\x18\x05 \x01(\tR\x04code\x12C\n" +
+	"\fconsequences\x18\x06 \x03(\v2\x1f.troupe.consequence.ConsequenceR\fconsequences\"5\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xde\x01\n" +
@@ -3598,7 +3643,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aR\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
-	"\x05value\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\x05value:\x028\x01\"\x80\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\x05value:\x028\x01\"\xc0\x03\n" +
 	"\n" +
 	"ChangeApps\x124\n" +
 	"\achanges\x18\x01 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x14\n" +
@@ -3607,7 +3652,10 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x03uri\x18\x04 \x01(\tR\x03uri\x12C\n" +
 	"\x10min_running_time\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
+	"\n" +
+	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\x12\x16\n" +
 	"\x06images\x18\a \x03(\tR\x06images\x12\x1f\n" +
 	"\vkeep_images\x18\b \x01(\bR\n" +
 	"keepImages\x12\x16\n" +
@@ -3674,17 +3722,18 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
 	"new_images\x18\a \x03(\tR\tnewImages\x12+\n" +
 	"\x11predecessor_image\x18\b \x01(\tR\x10predecessorImage\x129\n" +
-	"\bwarnings\x18\t \x03(\v2\x1d.troupe.marathon.VolumeEffectR\bwarnings\"f\n" +
+	"\bwarnings\x18\t \x03(\v2\x1d.troupe.marathon.VolumeEffectR\bwarnings\"z\n" +
 	"\fVolumeEffect\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
 	"\awarning\x18\x03 \x01(\bR\awarning\x12\x14\n" +
-	"\x05empty\x18\x04 \x01(\bR\x05empty\"\x96\x01\n" +
+	"\x05empty\x18\x04 \x01(\bR\x05empty\x12\x12\n" +
+	"\x04kind\x18\x05 \x01(\tR\x04kind\"\x96\x01\n" +
 	"\vAppsChanged\x12#\n" +
 	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\x12.\n" +
-	"\x04apps\x18\x04 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xd1\x01\n" +
+	"\x04apps\x18\x04 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\x91\x02\n" +
 	"\tKillTasks\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x19\n" +
 	"\btask_ids\x18\x02 \x03(\tR\ataskIds\x12\x12\n" +
@@ -3693,7 +3742,10 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05force\x18\x05 \x01(\bR\x05force\x12\x10\n" +
 	"\x03pod\x18\x06 \x01(\bR\x03pod\x12\x12\n" +
 	"\x04wipe\x18\a \x01(\bR\x04wipe\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"y\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
+	"\n" +
+	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\"y\n" +
 	"\vTasksKilled\x12+\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12=\n" +
 	"\tinstances\x18\x02 \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\"Y\n" +
@@ -3708,12 +3760,15 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"3\n" +
 	"\fPromotionDue\x12#\n" +
-	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\"\xab\x01\n" +
+	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\"\xeb\x01\n" +
 	"\x10CancelDeployment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12C\n" +
 	"\x10min_running_time\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"Q\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
+	"\n" +
+	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\"Q\n" +
 	"\tFindQueue\x12\x16\n" +
 	"\x06offers\x18\x01 \x01(\bR\x06offers\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\">\n" +
@@ -3807,149 +3862,155 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_marathon_call_proto_goTypes = []any{
-	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
-	(Successor_Resource)(0),      // 1: troupe.marathon.Successor.Resource
-	(*Refused)(nil),              // 2: troupe.marathon.Refused
-	(*Problem)(nil),              // 3: troupe.marathon.Problem
-	(*FindApps)(nil),             // 4: troupe.marathon.FindApps
-	(*AppsFound)(nil),            // 5: troupe.marathon.AppsFound
-	(*AppStatus)(nil),            // 6: troupe.marathon.AppStatus
-	(*Images)(nil),               // 7: troupe.marathon.Images
-	(*ServiceNames)(nil),         // 8: troupe.marathon.ServiceNames
-	(*Rollout)(nil),              // 9: troupe.marathon.Rollout
-	(*Pull)(nil),                 // 10: troupe.marathon.Pull
-	(*PullDue)(nil),              // 11: troupe.marathon.PullDue
-	(*CanaryStatus)(nil),         // 12: troupe.marathon.CanaryStatus
-	(*FindVersions)(nil),         // 13: troupe.marathon.FindVersions
-	(*VersionsFound)(nil),        // 14: troupe.marathon.VersionsFound
-	(*ChangeApps)(nil),           // 15: troupe.marathon.ChangeApps
-	(*AppChange)(nil),            // 16: troupe.marathon.AppChange
-	(*AppsPlanned)(nil),          // 17: troupe.marathon.AppsPlanned
-	(*UnlistedApp)(nil),          // 18: troupe.marathon.UnlistedApp
-	(*Successor)(nil),            // 19: troupe.marathon.Successor
-	(*PlannedChange)(nil),        // 20: troupe.marathon.PlannedChange
-	(*VolumeEffect)(nil),         // 21: troupe.marathon.VolumeEffect
-	(*AppsChanged)(nil),          // 22: troupe.marathon.AppsChanged
-	(*KillTasks)(nil),            // 23: troupe.marathon.KillTasks
-	(*TasksKilled)(nil),          // 24: troupe.marathon.TasksKilled
-	(*FindDeployments)(nil),      // 25: troupe.marathon.FindDeployments
-	(*DeploymentsFound)(nil),     // 26: troupe.marathon.DeploymentsFound
-	(*PromoteDeployment)(nil),    // 27: troupe.marathon.PromoteDeployment
-	(*PromotionDue)(nil),         // 28: troupe.marathon.PromotionDue
-	(*CancelDeployment)(nil),     // 29: troupe.marathon.CancelDeployment
-	(*FindQueue)(nil),            // 30: troupe.marathon.FindQueue
-	(*QueueFound)(nil),           // 31: troupe.marathon.QueueFound
-	(*QueueItem)(nil),            // 32: troupe.marathon.QueueItem
-	(*UnusedOffer)(nil),          // 33: troupe.marathon.UnusedOffer
-	(*Rejection)(nil),            // 34: troupe.marathon.Rejection
-	(*ResetDelay)(nil),           // 35: troupe.marathon.ResetDelay
-	(*DelayReset)(nil),           // 36: troupe.marathon.DelayReset
-	(*RenewCertificates)(nil),    // 37: troupe.marathon.RenewCertificates
-	(*RenewalsStarted)(nil),      // 38: troupe.marathon.RenewalsStarted
-	(*LaunchDue)(nil),            // 39: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 40: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 41: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 42: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 43: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 44: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 45: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 46: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 47: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 48: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 49: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 50: troupe.marathon.MetricsFound
-	nil,                          // 51: troupe.marathon.AppsFound.BuiltImagesEntry
-	nil,                          // 52: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 53: troupe.marathon.VersionsFound.ImagesEntry
-	nil,                          // 54: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 55: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 56: troupe.local.Caller
-	(*App)(nil),                  // 57: troupe.marathon.App
-	(*Task)(nil),                 // 58: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 59: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 60: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 61: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 62: troupe.marathon.InstanceRecord
-	(*DomainStatus)(nil),         // 63: troupe.marathon.DomainStatus
-	(*Run)(nil),                  // 64: troupe.marathon.Run
-	(*Abort)(nil),                // 65: troupe.marathon.Abort
-	(RolloutRecord_Phase)(0),     // 66: troupe.marathon.RolloutRecord.Phase
-	(RolloutRecord_Reason)(0),    // 67: troupe.marathon.RolloutRecord.Reason
-	(*Slots)(nil),                // 68: troupe.marathon.Slots
-	(*VersionTraffic)(nil),       // 69: troupe.marathon.VersionTraffic
-	(*durationpb.Duration)(nil),  // 70: google.protobuf.Duration
-	(*Deployment)(nil),           // 71: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 72: mesos.v1.Offer
+	(AppChange_Kind)(0),             // 0: troupe.marathon.AppChange.Kind
+	(Successor_Resource)(0),         // 1: troupe.marathon.Successor.Resource
+	(*Refused)(nil),                 // 2: troupe.marathon.Refused
+	(*Problem)(nil),                 // 3: troupe.marathon.Problem
+	(*FindApps)(nil),                // 4: troupe.marathon.FindApps
+	(*AppsFound)(nil),               // 5: troupe.marathon.AppsFound
+	(*AppStatus)(nil),               // 6: troupe.marathon.AppStatus
+	(*Images)(nil),                  // 7: troupe.marathon.Images
+	(*ServiceNames)(nil),            // 8: troupe.marathon.ServiceNames
+	(*Rollout)(nil),                 // 9: troupe.marathon.Rollout
+	(*Pull)(nil),                    // 10: troupe.marathon.Pull
+	(*PullDue)(nil),                 // 11: troupe.marathon.PullDue
+	(*CanaryStatus)(nil),            // 12: troupe.marathon.CanaryStatus
+	(*FindVersions)(nil),            // 13: troupe.marathon.FindVersions
+	(*VersionsFound)(nil),           // 14: troupe.marathon.VersionsFound
+	(*ChangeApps)(nil),              // 15: troupe.marathon.ChangeApps
+	(*AppChange)(nil),               // 16: troupe.marathon.AppChange
+	(*AppsPlanned)(nil),             // 17: troupe.marathon.AppsPlanned
+	(*UnlistedApp)(nil),             // 18: troupe.marathon.UnlistedApp
+	(*Successor)(nil),               // 19: troupe.marathon.Successor
+	(*PlannedChange)(nil),           // 20: troupe.marathon.PlannedChange
+	(*VolumeEffect)(nil),            // 21: troupe.marathon.VolumeEffect
+	(*AppsChanged)(nil),             // 22: troupe.marathon.AppsChanged
+	(*KillTasks)(nil),               // 23: troupe.marathon.KillTasks
+	(*TasksKilled)(nil),             // 24: troupe.marathon.TasksKilled
+	(*FindDeployments)(nil),         // 25: troupe.marathon.FindDeployments
+	(*DeploymentsFound)(nil),        // 26: troupe.marathon.DeploymentsFound
+	(*PromoteDeployment)(nil),       // 27: troupe.marathon.PromoteDeployment
+	(*PromotionDue)(nil),            // 28: troupe.marathon.PromotionDue
+	(*CancelDeployment)(nil),        // 29: troupe.marathon.CancelDeployment
+	(*FindQueue)(nil),               // 30: troupe.marathon.FindQueue
+	(*QueueFound)(nil),              // 31: troupe.marathon.QueueFound
+	(*QueueItem)(nil),               // 32: troupe.marathon.QueueItem
+	(*UnusedOffer)(nil),             // 33: troupe.marathon.UnusedOffer
+	(*Rejection)(nil),               // 34: troupe.marathon.Rejection
+	(*ResetDelay)(nil),              // 35: troupe.marathon.ResetDelay
+	(*DelayReset)(nil),              // 36: troupe.marathon.DelayReset
+	(*RenewCertificates)(nil),       // 37: troupe.marathon.RenewCertificates
+	(*RenewalsStarted)(nil),         // 38: troupe.marathon.RenewalsStarted
+	(*LaunchDue)(nil),               // 39: troupe.marathon.LaunchDue
+	(*AskDue)(nil),                  // 40: troupe.marathon.AskDue
+	(*TroublesDue)(nil),             // 41: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),           // 42: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),                 // 43: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),              // 44: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),          // 45: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),              // 46: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),                // 47: troupe.marathon.FindInfo
+	(*InfoFound)(nil),               // 48: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),             // 49: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),            // 50: troupe.marathon.MetricsFound
+	nil,                             // 51: troupe.marathon.AppsFound.BuiltImagesEntry
+	nil,                             // 52: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                             // 53: troupe.marathon.VersionsFound.ImagesEntry
+	nil,                             // 54: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                             // 55: troupe.marathon.MetricsFound.CountersEntry
+	(*consequence.Consequence)(nil), // 56: troupe.consequence.Consequence
+	(*local.Caller)(nil),            // 57: troupe.local.Caller
+	(*App)(nil),                     // 58: troupe.marathon.App
+	(*Task)(nil),                    // 59: troupe.marathon.Task
+	(*TaskFailure)(nil),             // 60: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),             // 61: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil),    // 62: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),          // 63: troupe.marathon.InstanceRecord
+	(*DomainStatus)(nil),            // 64: troupe.marathon.DomainStatus
+	(*Run)(nil),                     // 65: troupe.marathon.Run
+	(*Abort)(nil),                   // 66: troupe.marathon.Abort
+	(RolloutRecord_Phase)(0),        // 67: troupe.marathon.RolloutRecord.Phase
+	(RolloutRecord_Reason)(0),       // 68: troupe.marathon.RolloutRecord.Reason
+	(*Slots)(nil),                   // 69: troupe.marathon.Slots
+	(*VersionTraffic)(nil),          // 70: troupe.marathon.VersionTraffic
+	(*durationpb.Duration)(nil),     // 71: google.protobuf.Duration
+	(*consequence.Acceptance)(nil),  // 72: troupe.consequence.Acceptance
+	(*Deployment)(nil),              // 73: troupe.marathon.Deployment
+	(*v1.Offer)(nil),                // 74: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	3,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	56, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
-	6,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	7,  // 3: troupe.marathon.AppsFound.project_images:type_name -> troupe.marathon.Images
-	51, // 4: troupe.marathon.AppsFound.built_images:type_name -> troupe.marathon.AppsFound.BuiltImagesEntry
-	57, // 5: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	58, // 6: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	59, // 7: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	60, // 8: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	61, // 9: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	62, // 10: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	9,  // 11: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	63, // 12: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
-	8,  // 13: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	7,  // 14: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
-	64, // 15: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	12, // 16: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	65, // 17: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	10, // 18: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	66, // 19: troupe.marathon.Rollout.phase:type_name -> troupe.marathon.RolloutRecord.Phase
-	67, // 20: troupe.marathon.Rollout.reason:type_name -> troupe.marathon.RolloutRecord.Reason
-	68, // 21: troupe.marathon.Rollout.held:type_name -> troupe.marathon.Slots
-	69, // 22: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
-	56, // 23: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	57, // 24: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	52, // 25: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	53, // 26: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
-	16, // 27: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	70, // 28: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	56, // 29: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	57, // 30: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 31: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	20, // 32: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	18, // 33: troupe.marathon.AppsPlanned.unlisted:type_name -> troupe.marathon.UnlistedApp
-	19, // 34: troupe.marathon.UnlistedApp.successors:type_name -> troupe.marathon.Successor
-	1,  // 35: troupe.marathon.Successor.resource:type_name -> troupe.marathon.Successor.Resource
-	57, // 36: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	57, // 37: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	21, // 38: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	21, // 39: troupe.marathon.PlannedChange.warnings:type_name -> troupe.marathon.VolumeEffect
-	6,  // 40: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	56, // 41: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	58, // 42: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	62, // 43: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	56, // 44: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	71, // 45: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	65, // 46: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	56, // 47: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	70, // 48: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	56, // 49: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	56, // 50: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	32, // 51: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	57, // 52: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	34, // 53: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	33, // 54: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	72, // 55: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	56, // 56: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	56, // 57: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
-	63, // 58: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
-	56, // 59: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	54, // 60: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	55, // 61: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	7,  // 62: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	56, // 1: troupe.marathon.Refused.consequences:type_name -> troupe.consequence.Consequence
+	57, // 2: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	6,  // 3: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
+	7,  // 4: troupe.marathon.AppsFound.project_images:type_name -> troupe.marathon.Images
+	51, // 5: troupe.marathon.AppsFound.built_images:type_name -> troupe.marathon.AppsFound.BuiltImagesEntry
+	58, // 6: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	59, // 7: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	60, // 8: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	61, // 9: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	62, // 10: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	63, // 11: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	9,  // 12: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	64, // 13: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	8,  // 14: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	7,  // 15: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
+	65, // 16: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	12, // 17: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	66, // 18: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	10, // 19: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
+	67, // 20: troupe.marathon.Rollout.phase:type_name -> troupe.marathon.RolloutRecord.Phase
+	68, // 21: troupe.marathon.Rollout.reason:type_name -> troupe.marathon.RolloutRecord.Reason
+	69, // 22: troupe.marathon.Rollout.held:type_name -> troupe.marathon.Slots
+	70, // 23: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
+	57, // 24: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	58, // 25: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	52, // 26: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	53, // 27: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	16, // 28: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	71, // 29: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	57, // 30: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	72, // 31: troupe.marathon.ChangeApps.acceptance:type_name -> troupe.consequence.Acceptance
+	58, // 32: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 33: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	20, // 34: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	18, // 35: troupe.marathon.AppsPlanned.unlisted:type_name -> troupe.marathon.UnlistedApp
+	19, // 36: troupe.marathon.UnlistedApp.successors:type_name -> troupe.marathon.Successor
+	1,  // 37: troupe.marathon.Successor.resource:type_name -> troupe.marathon.Successor.Resource
+	58, // 38: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	58, // 39: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	21, // 40: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	21, // 41: troupe.marathon.PlannedChange.warnings:type_name -> troupe.marathon.VolumeEffect
+	6,  // 42: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	57, // 43: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	72, // 44: troupe.marathon.KillTasks.acceptance:type_name -> troupe.consequence.Acceptance
+	59, // 45: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	63, // 46: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	57, // 47: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	73, // 48: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	66, // 49: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	57, // 50: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	71, // 51: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	57, // 52: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	72, // 53: troupe.marathon.CancelDeployment.acceptance:type_name -> troupe.consequence.Acceptance
+	57, // 54: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	32, // 55: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	58, // 56: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	34, // 57: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	33, // 58: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	74, // 59: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	57, // 60: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	57, // 61: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	64, // 62: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	57, // 63: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	54, // 64: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	55, // 65: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	7,  // 66: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }

@@ -7,6 +7,7 @@
 package marathon
 
 import (
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -35,8 +36,9 @@ type ChangeGroup struct {
 	// Only return the deployment that the change would cause. Response: DeploymentsFound.
 	DryRun bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
 	// See ChangeApps.
-	MinRunningTime *durationpb.Duration `protobuf:"bytes,7,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
-	Caller         *local.Caller        `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	MinRunningTime *durationpb.Duration    `protobuf:"bytes,7,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
+	Caller         *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance     *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -123,6 +125,13 @@ func (x *ChangeGroup) GetMinRunningTime() *durationpb.Duration {
 func (x *ChangeGroup) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
+	}
+	return nil
+}
+
+func (x *ChangeGroup) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
 	}
 	return nil
 }
@@ -566,7 +575,7 @@ var File_marathon_group_proto protoreflect.FileDescriptor
 
 const file_marathon_group_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/group.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x13marathon/call.proto\"\xc7\x02\n" +
+	"\x14marathon/group.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x13marathon/call.proto\"\x87\x03\n" +
 	"\vChangeGroup\x122\n" +
 	"\x05group\x18\x01 \x01(\v2\x1c.troupe.marathon.GroupChangeR\x05group\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.troupe.marathon.AppChange.KindR\x04kind\x12\x14\n" +
@@ -575,7 +584,10 @@ const file_marathon_group_proto_rawDesc = "" +
 	"\x03uri\x18\x05 \x01(\tR\x03uri\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12C\n" +
 	"\x10min_running_time\x18\a \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x97\x02\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
+	"\n" +
+	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\"\x97\x02\n" +
 	"\vGroupChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04apps\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\x04apps\x124\n" +
@@ -621,35 +633,37 @@ func file_marathon_group_proto_rawDescGZIP() []byte {
 
 var file_marathon_group_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_marathon_group_proto_goTypes = []any{
-	(*ChangeGroup)(nil),         // 0: troupe.marathon.ChangeGroup
-	(*GroupChange)(nil),         // 1: troupe.marathon.GroupChange
-	(*GroupRecord)(nil),         // 2: troupe.marathon.GroupRecord
-	(*FindGroups)(nil),          // 3: troupe.marathon.FindGroups
-	(*GroupsFound)(nil),         // 4: troupe.marathon.GroupsFound
-	(*FindHistory)(nil),         // 5: troupe.marathon.FindHistory
-	(*DeleteHistory)(nil),       // 6: troupe.marathon.DeleteHistory
-	(*HistoryFound)(nil),        // 7: troupe.marathon.HistoryFound
-	(AppChange_Kind)(0),         // 8: troupe.marathon.AppChange.Kind
-	(*durationpb.Duration)(nil), // 9: google.protobuf.Duration
-	(*local.Caller)(nil),        // 10: troupe.local.Caller
-	(*AppChange)(nil),           // 11: troupe.marathon.AppChange
+	(*ChangeGroup)(nil),            // 0: troupe.marathon.ChangeGroup
+	(*GroupChange)(nil),            // 1: troupe.marathon.GroupChange
+	(*GroupRecord)(nil),            // 2: troupe.marathon.GroupRecord
+	(*FindGroups)(nil),             // 3: troupe.marathon.FindGroups
+	(*GroupsFound)(nil),            // 4: troupe.marathon.GroupsFound
+	(*FindHistory)(nil),            // 5: troupe.marathon.FindHistory
+	(*DeleteHistory)(nil),          // 6: troupe.marathon.DeleteHistory
+	(*HistoryFound)(nil),           // 7: troupe.marathon.HistoryFound
+	(AppChange_Kind)(0),            // 8: troupe.marathon.AppChange.Kind
+	(*durationpb.Duration)(nil),    // 9: google.protobuf.Duration
+	(*local.Caller)(nil),           // 10: troupe.local.Caller
+	(*consequence.Acceptance)(nil), // 11: troupe.consequence.Acceptance
+	(*AppChange)(nil),              // 12: troupe.marathon.AppChange
 }
 var file_marathon_group_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.ChangeGroup.group:type_name -> troupe.marathon.GroupChange
 	8,  // 1: troupe.marathon.ChangeGroup.kind:type_name -> troupe.marathon.AppChange.Kind
 	9,  // 2: troupe.marathon.ChangeGroup.min_running_time:type_name -> google.protobuf.Duration
 	10, // 3: troupe.marathon.ChangeGroup.caller:type_name -> troupe.local.Caller
-	11, // 4: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
-	1,  // 5: troupe.marathon.GroupChange.groups:type_name -> troupe.marathon.GroupChange
-	10, // 6: troupe.marathon.FindGroups.caller:type_name -> troupe.local.Caller
-	2,  // 7: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
-	10, // 8: troupe.marathon.FindHistory.caller:type_name -> troupe.local.Caller
-	10, // 9: troupe.marathon.DeleteHistory.caller:type_name -> troupe.local.Caller
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	11, // 4: troupe.marathon.ChangeGroup.acceptance:type_name -> troupe.consequence.Acceptance
+	12, // 5: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
+	1,  // 6: troupe.marathon.GroupChange.groups:type_name -> troupe.marathon.GroupChange
+	10, // 7: troupe.marathon.FindGroups.caller:type_name -> troupe.local.Caller
+	2,  // 8: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
+	10, // 9: troupe.marathon.FindHistory.caller:type_name -> troupe.local.Caller
+	10, // 10: troupe.marathon.DeleteHistory.caller:type_name -> troupe.local.Caller
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_marathon_group_proto_init() }

@@ -7,6 +7,7 @@
 package marathon
 
 import (
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -540,8 +541,9 @@ type StartOperation struct {
 	// For RESTART; see AppChange.together.
 	Together bool `protobuf:"varint,13,opt,name=together" json:"together,omitempty"`
 	// For APPLY: the operation starts this revision of a project.
-	Revision      *RevisionRequest `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
-	Caller        *local.Caller    `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Revision      *RevisionRequest        `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
+	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,6 +679,13 @@ func (x *StartOperation) GetRevision() *RevisionRequest {
 func (x *StartOperation) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
+	}
+	return nil
+}
+
+func (x *StartOperation) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
 	}
 	return nil
 }
@@ -1776,7 +1785,7 @@ var File_marathon_operation_proto protoreflect.FileDescriptor
 
 const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\"\x9e\x05\n" +
+	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\"\xde\x05\n" +
 	"\x0eStartOperation\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.troupe.marathon.StartOperation.KindR\x04kind\x124\n" +
 	"\achanges\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x16\n" +
@@ -1793,7 +1802,10 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\bsettings\x18\f \x01(\v2\x1b.troupe.marathon.ChangeAppsR\bsettings\x12\x1a\n" +
 	"\btogether\x18\r \x01(\bR\btogether\x12<\n" +
 	"\brevision\x18\x14 \x01(\v2 .troupe.marathon.RevisionRequestR\brevision\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"Z\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
+	"\n" +
+	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\"Z\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05APPLY\x10\x00\x12\n" +
 	"\n" +
@@ -1967,39 +1979,40 @@ func file_marathon_operation_proto_rawDescGZIP() []byte {
 var file_marathon_operation_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
 var file_marathon_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_marathon_operation_proto_goTypes = []any{
-	(StartOperation_Kind)(0),    // 0: troupe.marathon.StartOperation.Kind
-	(Note_Kind)(0),              // 1: troupe.marathon.Note.Kind
-	(Part_State)(0),             // 2: troupe.marathon.Part.State
-	(GatedDeployment_Gate)(0),   // 3: troupe.marathon.GatedDeployment.Gate
-	(Hold_Kind)(0),              // 4: troupe.marathon.Hold.Kind
-	(Failure_Kind)(0),           // 5: troupe.marathon.Failure.Kind
-	(Target_Goal)(0),            // 6: troupe.marathon.Target.Goal
-	(Target_Reason)(0),          // 7: troupe.marathon.Target.Reason
-	(*StartOperation)(nil),      // 8: troupe.marathon.StartOperation
-	(*FindOperations)(nil),      // 9: troupe.marathon.FindOperations
-	(*CancelOperation)(nil),     // 10: troupe.marathon.CancelOperation
-	(*ResumeOperation)(nil),     // 11: troupe.marathon.ResumeOperation
-	(*OperationsFound)(nil),     // 12: troupe.marathon.OperationsFound
-	(*OperationsDue)(nil),       // 13: troupe.marathon.OperationsDue
-	(*Operation)(nil),           // 14: troupe.marathon.Operation
-	(*Note)(nil),                // 15: troupe.marathon.Note
-	(*Part)(nil),                // 16: troupe.marathon.Part
-	(*GatedDeployment)(nil),     // 17: troupe.marathon.GatedDeployment
-	(*Hold)(nil),                // 18: troupe.marathon.Hold
-	(*Failure)(nil),             // 19: troupe.marathon.Failure
-	(*Target)(nil),              // 20: troupe.marathon.Target
-	(*Before)(nil),              // 21: troupe.marathon.Before
-	nil,                         // 22: troupe.marathon.Operation.BaselinesEntry
-	(*AppChange)(nil),           // 23: troupe.marathon.AppChange
-	(*durationpb.Duration)(nil), // 24: google.protobuf.Duration
-	(*ChangeApps)(nil),          // 25: troupe.marathon.ChangeApps
-	(*RevisionRequest)(nil),     // 26: troupe.marathon.RevisionRequest
-	(*local.Caller)(nil),        // 27: troupe.local.Caller
-	(*RevisedApp)(nil),          // 28: troupe.marathon.RevisedApp
-	(*Refused)(nil),             // 29: troupe.marathon.Refused
-	(*TaskFailure)(nil),         // 30: troupe.marathon.TaskFailure
-	(*Abort)(nil),               // 31: troupe.marathon.Abort
-	(*App)(nil),                 // 32: troupe.marathon.App
+	(StartOperation_Kind)(0),       // 0: troupe.marathon.StartOperation.Kind
+	(Note_Kind)(0),                 // 1: troupe.marathon.Note.Kind
+	(Part_State)(0),                // 2: troupe.marathon.Part.State
+	(GatedDeployment_Gate)(0),      // 3: troupe.marathon.GatedDeployment.Gate
+	(Hold_Kind)(0),                 // 4: troupe.marathon.Hold.Kind
+	(Failure_Kind)(0),              // 5: troupe.marathon.Failure.Kind
+	(Target_Goal)(0),               // 6: troupe.marathon.Target.Goal
+	(Target_Reason)(0),             // 7: troupe.marathon.Target.Reason
+	(*StartOperation)(nil),         // 8: troupe.marathon.StartOperation
+	(*FindOperations)(nil),         // 9: troupe.marathon.FindOperations
+	(*CancelOperation)(nil),        // 10: troupe.marathon.CancelOperation
+	(*ResumeOperation)(nil),        // 11: troupe.marathon.ResumeOperation
+	(*OperationsFound)(nil),        // 12: troupe.marathon.OperationsFound
+	(*OperationsDue)(nil),          // 13: troupe.marathon.OperationsDue
+	(*Operation)(nil),              // 14: troupe.marathon.Operation
+	(*Note)(nil),                   // 15: troupe.marathon.Note
+	(*Part)(nil),                   // 16: troupe.marathon.Part
+	(*GatedDeployment)(nil),        // 17: troupe.marathon.GatedDeployment
+	(*Hold)(nil),                   // 18: troupe.marathon.Hold
+	(*Failure)(nil),                // 19: troupe.marathon.Failure
+	(*Target)(nil),                 // 20: troupe.marathon.Target
+	(*Before)(nil),                 // 21: troupe.marathon.Before
+	nil,                            // 22: troupe.marathon.Operation.BaselinesEntry
+	(*AppChange)(nil),              // 23: troupe.marathon.AppChange
+	(*durationpb.Duration)(nil),    // 24: google.protobuf.Duration
+	(*ChangeApps)(nil),             // 25: troupe.marathon.ChangeApps
+	(*RevisionRequest)(nil),        // 26: troupe.marathon.RevisionRequest
+	(*local.Caller)(nil),           // 27: troupe.local.Caller
+	(*consequence.Acceptance)(nil), // 28: troupe.consequence.Acceptance
+	(*RevisedApp)(nil),             // 29: troupe.marathon.RevisedApp
+	(*Refused)(nil),                // 30: troupe.marathon.Refused
+	(*TaskFailure)(nil),            // 31: troupe.marathon.TaskFailure
+	(*Abort)(nil),                  // 32: troupe.marathon.Abort
+	(*App)(nil),                    // 33: troupe.marathon.App
 }
 var file_marathon_operation_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.StartOperation.kind:type_name -> troupe.marathon.StartOperation.Kind
@@ -2008,37 +2021,38 @@ var file_marathon_operation_proto_depIdxs = []int32{
 	25, // 3: troupe.marathon.StartOperation.settings:type_name -> troupe.marathon.ChangeApps
 	26, // 4: troupe.marathon.StartOperation.revision:type_name -> troupe.marathon.RevisionRequest
 	27, // 5: troupe.marathon.StartOperation.caller:type_name -> troupe.local.Caller
-	27, // 6: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
-	27, // 7: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
-	27, // 8: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
-	14, // 9: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
-	8,  // 10: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
-	16, // 11: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
-	15, // 12: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
-	28, // 13: troupe.marathon.Operation.inherited:type_name -> troupe.marathon.RevisedApp
-	22, // 14: troupe.marathon.Operation.baselines:type_name -> troupe.marathon.Operation.BaselinesEntry
-	1,  // 15: troupe.marathon.Note.kind:type_name -> troupe.marathon.Note.Kind
-	2,  // 16: troupe.marathon.Part.state:type_name -> troupe.marathon.Part.State
-	20, // 17: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
-	17, // 18: troupe.marathon.Part.aborts:type_name -> troupe.marathon.GatedDeployment
-	18, // 19: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
-	19, // 20: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
-	29, // 21: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
-	3,  // 22: troupe.marathon.GatedDeployment.gate:type_name -> troupe.marathon.GatedDeployment.Gate
-	4,  // 23: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
-	5,  // 24: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
-	30, // 25: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
-	31, // 26: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
-	6,  // 27: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
-	23, // 28: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
-	32, // 29: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
-	7,  // 30: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
-	21, // 31: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	28, // 6: troupe.marathon.StartOperation.acceptance:type_name -> troupe.consequence.Acceptance
+	27, // 7: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
+	27, // 8: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
+	27, // 9: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
+	14, // 10: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
+	8,  // 11: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
+	16, // 12: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
+	15, // 13: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
+	29, // 14: troupe.marathon.Operation.inherited:type_name -> troupe.marathon.RevisedApp
+	22, // 15: troupe.marathon.Operation.baselines:type_name -> troupe.marathon.Operation.BaselinesEntry
+	1,  // 16: troupe.marathon.Note.kind:type_name -> troupe.marathon.Note.Kind
+	2,  // 17: troupe.marathon.Part.state:type_name -> troupe.marathon.Part.State
+	20, // 18: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
+	17, // 19: troupe.marathon.Part.aborts:type_name -> troupe.marathon.GatedDeployment
+	18, // 20: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
+	19, // 21: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
+	30, // 22: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
+	3,  // 23: troupe.marathon.GatedDeployment.gate:type_name -> troupe.marathon.GatedDeployment.Gate
+	4,  // 24: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
+	5,  // 25: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
+	31, // 26: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
+	32, // 27: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
+	6,  // 28: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
+	23, // 29: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
+	33, // 30: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
+	7,  // 31: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
+	21, // 32: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_marathon_operation_proto_init() }

@@ -7,6 +7,7 @@
 package marathon
 
 import (
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
 	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -977,8 +978,9 @@ type ChangeVolume struct {
 	// For RESTORE with `empty`: a member gives up its data even if the healthy ones aren't a majority.
 	Confirmed bool `protobuf:"varint,40,opt,name=confirmed" json:"confirmed,omitempty"`
 	// For RESTORE without `empty`, and required for the volume of a member: COMMIT also empties the volumes of the other members.
-	WholeSet      bool          `protobuf:"varint,41,opt,name=whole_set,json=wholeSet" json:"whole_set,omitempty"`
-	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	WholeSet      bool                    `protobuf:"varint,41,opt,name=whole_set,json=wholeSet" json:"whole_set,omitempty"`
+	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1097,6 +1099,13 @@ func (x *ChangeVolume) GetCaller() *local.Caller {
 	return nil
 }
 
+func (x *ChangeVolume) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
+	}
+	return nil
+}
+
 // The instances of a volume may start again, because its COMMIT wasn't repeated.
 type SwitchDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1146,7 +1155,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\x92\t\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\x92\t\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1239,7 +1248,7 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
 	"\fVolumesFound\x127\n" +
-	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xab\x03\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xeb\x03\n" +
 	"\fChangeVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".troupe.marathon.ChangeVolume.KindR\x04kind\x12\x12\n" +
@@ -1254,7 +1263,10 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x05check\x182 \x01(\bR\x05check\x12\x1c\n" +
 	"\tconfirmed\x18( \x01(\bR\tconfirmed\x12\x1b\n" +
 	"\twhole_set\x18) \x01(\bR\bwholeSet\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"J\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
+	"\n" +
+	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\"J\n" +
 	"\x04Kind\x12\n" +
 	"\n" +
 	"\x06CREATE\x10\x00\x12\v\n" +
@@ -1283,23 +1295,24 @@ func file_marathon_volume_proto_rawDescGZIP() []byte {
 var file_marathon_volume_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_marathon_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_marathon_volume_proto_goTypes = []any{
-	(VolumeRecord_State)(0),  // 0: troupe.marathon.VolumeRecord.State
-	(VolumeRecord_Origin)(0), // 1: troupe.marathon.VolumeRecord.Origin
-	(ChangeVolume_Kind)(0),   // 2: troupe.marathon.ChangeVolume.Kind
-	(*VolumeRecord)(nil),     // 3: troupe.marathon.VolumeRecord
-	(*VolumeMove)(nil),       // 4: troupe.marathon.VolumeMove
-	(*VolumeMoveStatus)(nil), // 5: troupe.marathon.VolumeMoveStatus
-	(*VolumeStatus)(nil),     // 6: troupe.marathon.VolumeStatus
-	(*FindVolumes)(nil),      // 7: troupe.marathon.FindVolumes
-	(*VolumesFound)(nil),     // 8: troupe.marathon.VolumesFound
-	(*ChangeVolume)(nil),     // 9: troupe.marathon.ChangeVolume
-	(*SwitchDue)(nil),        // 10: troupe.marathon.SwitchDue
-	(*PersistentVolume)(nil), // 11: troupe.marathon.PersistentVolume
-	(*wire.Predecessor)(nil), // 12: troupe.wire.Predecessor
-	(*wire.DiskRecord)(nil),  // 13: troupe.wire.DiskRecord
-	(*wire.VolumeClaim)(nil), // 14: troupe.wire.VolumeClaim
-	(*VolumeBackup)(nil),     // 15: troupe.marathon.VolumeBackup
-	(*local.Caller)(nil),     // 16: troupe.local.Caller
+	(VolumeRecord_State)(0),        // 0: troupe.marathon.VolumeRecord.State
+	(VolumeRecord_Origin)(0),       // 1: troupe.marathon.VolumeRecord.Origin
+	(ChangeVolume_Kind)(0),         // 2: troupe.marathon.ChangeVolume.Kind
+	(*VolumeRecord)(nil),           // 3: troupe.marathon.VolumeRecord
+	(*VolumeMove)(nil),             // 4: troupe.marathon.VolumeMove
+	(*VolumeMoveStatus)(nil),       // 5: troupe.marathon.VolumeMoveStatus
+	(*VolumeStatus)(nil),           // 6: troupe.marathon.VolumeStatus
+	(*FindVolumes)(nil),            // 7: troupe.marathon.FindVolumes
+	(*VolumesFound)(nil),           // 8: troupe.marathon.VolumesFound
+	(*ChangeVolume)(nil),           // 9: troupe.marathon.ChangeVolume
+	(*SwitchDue)(nil),              // 10: troupe.marathon.SwitchDue
+	(*PersistentVolume)(nil),       // 11: troupe.marathon.PersistentVolume
+	(*wire.Predecessor)(nil),       // 12: troupe.wire.Predecessor
+	(*wire.DiskRecord)(nil),        // 13: troupe.wire.DiskRecord
+	(*wire.VolumeClaim)(nil),       // 14: troupe.wire.VolumeClaim
+	(*VolumeBackup)(nil),           // 15: troupe.marathon.VolumeBackup
+	(*local.Caller)(nil),           // 16: troupe.local.Caller
+	(*consequence.Acceptance)(nil), // 17: troupe.consequence.Acceptance
 }
 var file_marathon_volume_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.VolumeRecord.state:type_name -> troupe.marathon.VolumeRecord.State
@@ -1315,11 +1328,12 @@ var file_marathon_volume_proto_depIdxs = []int32{
 	6,  // 10: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
 	2,  // 11: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
 	16, // 12: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	17, // 13: troupe.marathon.ChangeVolume.acceptance:type_name -> troupe.consequence.Acceptance
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_marathon_volume_proto_init() }

@@ -28,7 +28,9 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 			refused = m.check(&refusal.Problems{}, changes, m.groups, false)
 		}
 	default:
-		refused = m.admit(&refusal.Problems{}, changes, m.groups, msg.Force)
+		if refused = m.admit(&refusal.Problems{}, changes, m.groups, msg.Force); refused == nil {
+			refused = m.refuseUnaccepted(s, msg.Acceptance, changes)
+		}
 	}
 	switch {
 	case refused != nil && msg.DryRun:

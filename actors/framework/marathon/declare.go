@@ -64,14 +64,8 @@ func (m *Marathon) inheritedChanges(replaced []*deployment, changes []definition
 
 // replyWithPlan answers a dry run of valid changes.
 func (m *Marathon) replyWithPlan(s *framework.Session, changes []definition.Change, msg *pb.ChangeApps) {
-	var visible []*pb.App
-	for _, a := range m.apps {
-		if a.definition() != nil && m.sees(a.id()) {
-			visible = append(visible, a.definition())
-		}
-	}
 	planned, p := m.planned(s, changes), &refusal.Problems{}
-	for _, problem := range effects.Add(planned, visible, msg.Remove, msg.Unlisted) {
+	for _, problem := range effects.Add(planned, m.visibleDefinitions(), msg.Remove, msg.Unlisted) {
 		p.At = changes[problem.Index].At
 		p.Add(problem.Path, "%s", problem.Text)
 	}
@@ -80,6 +74,16 @@ func (m *Marathon) replyWithPlan(s *framework.Session, changes []definition.Chan
 		return
 	}
 	s.Reply(planned)
+}
+
+// visibleDefinitions returns the apps and pods that the sender may see, sorted by ID.
+func (m *Marathon) visibleDefinitions() (visible []*pb.App) {
+	for _, a := range m.apps {
+		if a.definition() != nil && m.sees(a.id()) {
+			visible = append(visible, a.definition())
+		}
+	}
+	return visible
 }
 
 // planned returns the effect of changes.
@@ -99,7 +103,7 @@ func (m *Marathon) planned(s *framework.Session, changes []definition.Change) *p
 		planned.Changes[n].Volumes = slices.Concat(m.unusedVolumeEffects(c), m.scalingEffects(c))
 	}
 	m.addPlannedGates(planned.Changes, changes)
-	m.volumeView().AddWarnings(planned.Changes, changes)
+	m.volumeView().AddEffects(planned.Changes, changes)
 	return planned
 }
 

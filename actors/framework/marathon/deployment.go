@@ -517,7 +517,11 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 		}
 		back = append(back, m.restoringImages(c))
 	}
-	if refused := m.admitRestored(back); refused != nil {
+	refused := m.admitRestored(back)
+	if refused == nil {
+		refused = m.refuseUnaccepted(s, msg.Acceptance, back)
+	}
+	if refused != nil {
 		s.Reply(refused)
 		return
 	}

@@ -91,6 +91,10 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 		s.Reply(&pb.DeploymentsFound{Deployments: []*pb.Deployment{planned}})
 		return
 	}
+	if refused := m.refuseUnaccepted(s, msg.Acceptance, next.changes); refused != nil {
+		m.refuseChange(s, id, refused)
+		return
+	}
 	if msg.Kind == pb.AppChange_DELETE {
 		m.forgetProjects(id)
 	}

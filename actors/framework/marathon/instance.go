@@ -281,6 +281,10 @@ func (m *Marathon) killTasks(s *framework.Session, msg *pb.KillTasks) {
 		m.scaleDown(s, running, msg.Force)
 		return
 	}
+	if refused := refusal.Unaccepted(msg.Acceptance, deletedData(chosen)); refused != nil && msg.Wipe {
+		s.Reply(refused)
+		return
+	}
 	answer := &pb.TasksKilled{}
 	for _, i := range chosen {
 		if len(i.record.GetContainers()) > 0 {

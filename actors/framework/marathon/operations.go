@@ -74,17 +74,22 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*
 		return nil, nil, refused
 	}
 	op, refused := operation.New(msg, planned, appsView{m, s})
+	if refused == nil && msg.Kind != pb.StartOperation_APPLY {
+		refused = m.refuseOperation(s, msg.Acceptance, op)
+	}
 	return nil, op, refused
 }
 
-// planOperation returns the effects of the changes of APPLY.
-func (m *Marathon) planOperation(s *framework.Session, msg *pb.StartOperation) (planned []*pb.PlannedChange, _ *pb.Refused) {
-	if msg.Kind == pb.StartOperation_APPLY && len(msg.Changes) > 0 {
-		trial := &pb.ChangeApps{DryRun: true, Images: msg.Settings.GetImages()}
+// planOperation returns the effects of the changes of APPLY, or refuses them.
+func (m *Marathon) planOperation(s *framework.Session, msg *pb.StartOperation) ([]*pb.PlannedChange, *pb.Refused) {
+	if msg.Kind != pb.StartOperation_APPLY {
+		return nil, nil
+	}
+	plan := &pb.AppsPlanned{}
+	if len(msg.Changes) > 0 {
+		trial := &pb.ChangeApps{DryRun: true, Images: msg.Settings.GetImages(), Remove: msg.Remove}
 		for _, requested := range msg.Changes {
-			requested = proto.CloneOf(requested)
-			requested.AcceptedWriters = append(requested.AcceptedWriters, msg.Remove...)
-			trial.Changes = append(trial.Changes, requested)
+			trial.Changes = append(trial.Changes, proto.CloneOf(requested))
 		}
 		changes, refused := m.changesOf(trial)
 		if refused == nil {
@@ -93,9 +98,9 @@ func (m *Marathon) planOperation(s *framework.Session, msg *pb.StartOperation) (
 		if refused != nil {
 			return nil, refused
 		}
-		planned = m.planned(s, changes).Changes
+		plan = m.planned(s, changes)
 	}
-	return planned, nil
+	return plan.Changes, m.refusePlan(msg.Acceptance, plan, msg.Remove)
 }
 
 // onlyRefusal returns the refusal of an operation's first part if all other parts were skipped; nil otherwise. Such an operation has

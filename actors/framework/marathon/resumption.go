@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -111,8 +113,8 @@ func (m *Marathon) scalingEffects(c definition.Change) []*pb.VolumeEffect {
 		}
 		return strings.Join(names, ", ")
 	}
-	return []*pb.VolumeEffect{{Name: orphanName(left[0].volumes()[0].GetPersistenceId()), Warning: true,
-		Text: fmt.Sprintf("continues with the data in %s, and leaves that in %s until it is scaled up again", list(kept), list(left))}}
+	return []*pb.VolumeEffect{appdata.Consequence(consequence.LeaveData, c.ID,
+		"continues with the data in %s, and leaves that in %s until it is scaled up again", list(kept), list(left))}
 }
 
 // resumptionProblem explains why an app waits if the volumes of an instance are missing, or although it has further stopped

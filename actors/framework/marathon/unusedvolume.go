@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -122,7 +124,7 @@ func (m *Marathon) unusedVolumeTrouble(g *pb.VolumeRecord) *trouble.Trouble {
 // unusedVolumeEffects warns if a change starts an app without its data in such a volume, or accepts an outdated definition.
 func (m *Marathon) unusedVolumeEffects(c definition.Change) (effects []*pb.VolumeEffect) {
 	warn := func(g *pb.VolumeRecord, format string, args ...any) {
-		effects = append(effects, &pb.VolumeEffect{Name: g.Name, Warning: true, Text: fmt.Sprintf(format, args...)})
+		effects = append(effects, appdata.Consequence(consequence.LeaveData, g.Name, format, args...))
 	}
 	if c.After == nil || c.After.GetInstances() == 0 && c.Before.GetInstances() > 0 && definition.SameConfiguration(c.Before, c.After) {
 		return nil

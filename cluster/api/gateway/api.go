@@ -134,6 +134,7 @@ func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, c
 		a.SendError(w, web.Refuse(http.StatusForbidden, err.Error()))
 		return answer, false
 	}
+	addAcceptance(call, r)
 	// The plans of other clients contain hidden values on purpose.
 	if (who.Level("/") >= rights.Deployer || !access.OnlyReads(r)) && variables.AreHidden(call) {
 		a.SendError(w, web.Refuse(http.StatusUnprocessableEntity, "A variable has the value "+rights.HiddenValue+

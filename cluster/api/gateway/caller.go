@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -25,6 +26,14 @@ func addCaller(call proto.Message, r *http.Request) error {
 		message.Set(field, protoreflect.ValueOfMessage((&local.Caller{Principal: name, Rights: who}).ProtoReflect()))
 	}
 	return nil
+}
+
+// addAcceptance sets the field `acceptance` of a call that has one, if the request lists the consequences that it accepts.
+func addAcceptance(call proto.Message, r *http.Request) {
+	message := call.ProtoReflect()
+	if field, acceptance := message.Descriptor().Fields().ByName("acceptance"), web.Acceptance(r); field != nil && acceptance != nil {
+		message.Set(field, protoreflect.ValueOfMessage(acceptance.ProtoReflect()))
+	}
 }
 
 // WithLevels adds the levels of a limited user to a response, so that the web UI shows only the buttons that work.

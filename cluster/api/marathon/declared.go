@@ -82,7 +82,9 @@ func unlistedJSON(app *pb.UnlistedApp) object {
 
 func effectsJSON(effects []*pb.VolumeEffect) (list []object) {
 	for _, effect := range effects {
-		list = append(list, object{"name": effect.Name, "text": effect.Text, "warning": effect.Warning, "empty": effect.Empty})
+		list = append(list, object{
+			"name": effect.Name, "text": effect.Text, "warning": effect.Warning, "empty": effect.Empty, "kind": effect.Kind, "subject": effect.Name,
+		})
 	}
 	return list
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/internal/traffic"
+	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -93,6 +95,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if ofAll {
 			rest = append([]string{"::" + asked}, rest...)
 		}
+		if slices.Contains(checksConsequences, name) {
+			r.Header.Add(calls.AcceptHeader, consequence.None)
+		}
 		if serve, found := resources[name]; found {
 			g.Serve("/v2/"+name, w, r, func(w http.ResponseWriter, r *http.Request) { serve(g, w, r, rest) })
 			return
@@ -141,6 +146,9 @@ var resources = map[string]handler{
 // byGroup are the resources whose handlers or requests to the scheduler check the caller's levels in groups. The others
 // require a level in /.
 var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "history", "info", "moves", "operations", "overview", "plan", "plugins", "pods", "queue", "revisions", "runs", "tasks", "volumes"}
+
+// checksConsequences are Troupe's own resources for changes. Those of Marathon check consequences only for requests with calls.AcceptHeader.
+var checksConsequences = []string{"apply", "operations", "volumes"}
 
 // All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes
 // the requests.

@@ -85,6 +85,9 @@ func sendFailure(w http.ResponseWriter, err error) {
 		if len(refused.Details) > 0 {
 			body["details"] = objectsOf(refused.Details)
 		}
+		if len(refused.Consequences) > 0 {
+			body["consequences"] = web.ConsequencesJSON(refused.Consequences)
+		}
 		if len(refused.Deployments) > 0 {
 			body["deployments"] = web.Convert(refused.Deployments, func(id string) object { return object{"id": id} })
 		}

@@ -15,7 +15,9 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	maintenancev1 "github.com/troupe-project/troupe/messages/mesos/v1/maintenance"
@@ -239,7 +241,7 @@ func (m *Master) KillTask(w http.ResponseWriter, r *http.Request) {
 	m.Ask(w, r, kill)
 }
 
-// Drain handles POST /drain, which Mesos doesn't have. It is DRAIN_AGENT with an option that this call lacks.
+// Drain handles POST /drain, which Mesos doesn't have. It is DRAIN_AGENT with an option that this call lacks, and with consequences.
 func (m *Master) Drain(w http.ResponseWriter, r *http.Request) {
 	call := m.readCall(w, r, http.MethodPost, func(body []byte) (*masterv1.Call, *web.Refusal) {
 		drain := &masterv1.Call_DrainAgent{}
@@ -252,6 +254,7 @@ func (m *Master) Drain(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	request := m.operatorCall(r, call)
+	request.Acceptance = consequence.ParseHeader(r.Header.Values(calls.AcceptHeader))
 	request.IgnoreDisruptionLimit = web.Query(r).Get("ignore_disruption_limit") == "true"
 	access.Note(r, append(objectsOf(call.ProtoReflect()), "ignore_disruption_limit="+strconv.FormatBool(request.IgnoreDisruptionLimit))...)
 	m.Ask(w, r, request)

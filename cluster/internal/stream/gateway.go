@@ -107,6 +107,8 @@ func answer(w http.ResponseWriter, answered *local.CallAnswered) {
 	w.Header().Del(IDHeader)
 	status := int(answered.Status)
 	switch {
+	case len(answered.Consequences) > 0:
+		web.SendUnaccepted(w, answered.Consequences)
 	case status >= http.StatusBadRequest:
 		web.Refuse(status, strings.TrimRight(answered.Message, "\n")).Send(w)
 	case answered.Message != "":

@@ -2,8 +2,8 @@
 
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
-import {ago, time} from './format.js';
-import {badge, button, heading} from './parts.js';
+import {ago, capital, time} from './format.js';
+import {badge, button, heading, withCommands} from './parts.js';
 import {read, send} from './request.js';
 import {groupsWith, levelNames, mayAnywhere, mayIn} from './rights.js';
 import {table} from './table.js';
@@ -22,24 +22,37 @@ const levelAndGroup = ({level = 'viewer', group}) => [
 /** @param {FormData} values */
 const grantOf = (values) => ({principal: typed(values, 'principal'), level: typed(values, 'level'), group: typed(values, 'group').replace(/^\/?/, '/').replace(/(.)\/$/, '$1')});
 
+/** The master's remarks on the last change, which are shown until the next one, or until the user leaves the page. */
+let remarks = '';
+
+/** Sends a change, and keeps the remarks. @param {string} done @param {string} method @param {string} path @param {any} [body] */
+async function change(done, method, path, body) {
+  remarks = '';
+  const {remaining = '', warning} = await (await send(method, path, body)).json();
+  if (remaining || warning) remarks = `${done}${remaining}.${warning ? ` ${capital(warning)}.` : ''}`;
+}
+
+/** @param {Grant} grant */
+const give = (grant) => change(`${grant.principal} is now ${grant.level} of ${grant.group}`, 'POST', '/access', [grant]);
+
 /** @param {Partial<Grant>} grant */
 const set = (grant = {}) => ask({
   title: grant.principal ? 'Change the level' : 'Grant access', button: 'Grant',
   about: `${aboutLevels} With the first grant, a user permanently loses the permissions that credentials have by default.`,
   fields: [field('principal', 'Principal', {required: true, readonly: !!grant.principal, value: grant.principal, hint: 'A user, group:NAME for a group of the identity provider, or token:NAME'}), levelAndGroup(grant)],
-  act: (values) => send('POST', '/access', [grantOf(values)]),
+  act: (values) => give(grantOf(values)),
 });
 
 /** @param {Grant} grant */
 const revoke = (grant) => ask({
   title: `Revoke the grant of ${grant.principal} for ${grant.group}?`, button: 'Revoke', danger: true, about: 'Its terminals close within five seconds. Apps keep running.',
-  act: () => send('POST', '/access', [{...grant, level: 'none'}]),
+  act: () => change(`Revoked the grant of ${grant.principal} for ${grant.group}`, 'POST', '/access', [{...grant, level: 'none'}]),
 });
 
 /** @param {Token} token */
 const revokeToken = ({name}) => ask({
   title: `Revoke the token ${name}?`, button: 'Revoke', danger: true, about: 'Programs that use it are refused within five seconds. Apps keep running.',
-  act: () => send('DELETE', `/tokens/${encodeURIComponent(name)}`),
+  act: () => change(`Revoked the token ${name}`, 'DELETE', `/tokens/${encodeURIComponent(name)}`),
 });
 
 /** @param {Token} token */
@@ -66,8 +79,10 @@ export function accessPage() {
     async read() {
       [{grants}, {tokens}] = await Promise.all([read('/access'), read('/tokens')]);
     },
+    leave() { remarks = ''; },
     show: (changed) => [
       heading('Access', undefined, mayAnywhere('admin') && [button('Grant access…', () => set()), button('Create token…', create)]),
+      h('div', {role: 'status'}, remarks && h('p', {class: 'notice hint'}, withCommands(remarks))),
       created && h('p', {class: 'notice hint'}, 'Copy this line into a file for --credential. It can’t be shown again.\n', h('code', null, created)),
       grants && table({
         title: 'Grants', rows: grants, changed, stacked: true, text: (grant) => `${grant.principal} ${grant.level} ${grant.group}`,

@@ -4,7 +4,7 @@ import {call} from './cluster.js';
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {measured} from './format.js';
-import {submit} from './request.js';
+import {send, submit} from './request.js';
 
 /** @typedef {import('./cluster.js').Agent} Agent */
 
@@ -42,9 +42,7 @@ export const drain = (agent) => ask({
   ],
   async act(values) {
     const grace = wholeSeconds(typed(values, 'grace'), 'Maximum grace period in seconds');
-    await call({type: 'DRAIN_AGENT', drain_agent: {
-      agent_id: {value: agent.id}, mark_gone: values.has('gone'), ...grace && {max_grace_period: {seconds: Number(grace)}},
-    }});
+    await send('POST', '/drain', {agent_id: {value: agent.id}, mark_gone: values.has('gone'), ...grace && {max_grace_period: {seconds: Number(grace)}}});
   },
 });
 

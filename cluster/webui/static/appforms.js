@@ -64,9 +64,9 @@ export const scaleGroup = (id) => ask({
 });
 
 /** @param {string} id */
-export const destroyGroup = async (id) => ask({
+export const destroyGroup = (id) => ask({
   title: `Delete group ${id}?`, button: 'Delete', danger: true, about: 'All apps in the group are stopped and deleted. This can’t be undone.',
-  fields: volumeWarning([...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), (await read('/v2/pods')).filter((/** @type {any} */ pod) => pod.id.startsWith(`${id}/`))),
+  fields: volumeWarning([...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`))),
   async act() {
     await send('DELETE', groupPath(id));
     location.hash = '#/apps';

@@ -15,22 +15,35 @@ import {frameworkLink} from './tasks.js';
 /** @type {Role[]|undefined} */
 let roles;
 
-/** @param {FormData} values @param {string} kind */
-const scalars = (values, kind) => Object.fromEntries(measured.map(({name}) => [name, typed(values, `${kind}.${name}`)]).filter(([, value]) => value !== '')
-  .map(([name, value]) => [name, {value: Number(value)}]));
+/**
+ * Returns the present guarantees or limits of a role with the changes of the form. The call of Mesos replaces the whole quota.
+ * @param {FormData} values @param {string} kind @param {Role|undefined} shown the role with which the form began @param {Role|undefined} present
+ */
+function scalars(values, kind, shown, present) {
+  const amounts = {...present?.quota?.[kind]};
+  for (const {name} of measured) {
+    const text = typed(values, `${kind}.${name}`);
+    if (text !== String(shown?.quota?.[kind]?.[name] ?? '')) amounts[name] = text;
+  }
+  return Object.fromEntries(Object.entries(amounts).filter(([, value]) => value !== '').map(([name, value]) => [name, {value: Number(value)}]));
+}
 
 /** @param {Role} [role] */
 const quota = (role) => ask({
   title: role ? `Quota of ${role.name}` : 'Quota of a role', button: 'Set', wide: true,
-  about: 'Guaranteed resources are kept free for the role. Resources beyond the limit are not offered to it. Empty: no guarantee or no limit.',
+  about: `Guaranteed resources are kept free for the role. Resources beyond the limit are not offered to it. Empty: ${role ? 'no guarantee or no limit' : 'unchanged'}.`,
   fields: [
     !role && field('role', 'Role', {required: true}),
     h('div', {class: 'fields'}, [['guarantee', 'guaranteed'], ['limit', 'at most']].map(([kind, title]) => measured.map(({name, title: what}) =>
       field(`${kind}.${name}`, `${what}${name === 'mem' || name === 'disk' ? ' in MB' : ''}, ${title}`, {type: 'number', min: 0, step: 'any', value: role?.quota?.[kind]?.[name] ?? ''})))),
   ],
-  act: (values) => call({type: 'UPDATE_QUOTA', update_quota: {quota_configs: [
-    {role: role?.name ?? typed(values, 'role'), guarantees: scalars(values, 'guarantee'), limits: scalars(values, 'limit')},
-  ]}}),
+  async act(values) {
+    const name = role?.name ?? typed(values, 'role');
+    const present = (await read('/roles')).roles.find((/** @type {Role} */ other) => other.name === name);
+    await call({type: 'UPDATE_QUOTA', update_quota: {quota_configs: [
+      {role: name, guarantees: scalars(values, 'guarantee', role, present), limits: scalars(values, 'limit', role, present)},
+    ]}});
+  },
 });
 
 /** @param {Role} role */

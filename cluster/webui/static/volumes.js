@@ -1,7 +1,6 @@
 // Named volumes, and the volumes that are deleted with their apps.
 
 import {hostName} from './cluster.js';
-import {field} from './dialog.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, megabytes, seconds} from './format.js';
 import {badge, breakable, heading, link, loading, missing, notice, withCommands} from './parts.js';
@@ -82,17 +81,6 @@ export function volumePage(name) {
   };
 }
 
-/**
- * Returns the fields of a dialog that deletes apps and pods. Their volumes without a name need their own confirmation.
- * @param {App[]} apps @param {any[]} [pods] their definitions
- */
-export function volumeWarning(apps, pods = []) {
-  const lost = [
-    ...apps.flatMap((app) => persistent(app).filter((volume) => !volume.persistent.name).map((volume) => `${volume.containerPath} of ${app.id}`)),
-    ...pods.flatMap((pod) => (pod.volumes ?? []).filter((/** @type {any} */ volume) => volume.persistent).map((/** @type {any} */ volume) => `${volume.name} of ${pod.id}`)),
-  ];
-  return [
-    apps.some((app) => persistent(app).some((volume) => volume.persistent.name)) && h('p', null, 'Named volumes and their data are kept.'),
-    lost.length > 0 && field('volumes', `I understand that these volumes and their data are deleted: ${lost.join(', ')}`, {type: 'checkbox', required: true}),
-  ];
-}
+/** Returns a note for a dialog that deletes apps. Marathon reports the volumes that are deleted with them. @param {App[]} apps */
+export const volumeWarning = (apps) =>
+  apps.some((app) => persistent(app).some((volume) => volume.persistent.name)) && h('p', null, 'Named volumes and their data are kept.');

@@ -51,5 +51,5 @@ func ParseMegabytes(text string) (int64, error) {
 
 // DefineYesForVolumes defines the flag that confirms the deletion of volumes.
 func DefineYesForVolumes(command *cobra.Command) *bool {
-	return command.Flags().BoolP("yes", "y", false, "delete volumes without asking for confirmation")
+	return command.Flags().BoolP("yes", "y", false, "accept that the data of what this command names is deleted")
 }

@@ -2,7 +2,7 @@
 // which the files no longer list, for example after a rename.
 //
 // Marathon calls Add for each plan. The command calls Add instead if it has no definitions, or too many unlisted apps for a URL, so
-// these rules use only definitions and the plan. All other rules of plans are in Marathon's volumeuse.go.
+// these rules use only definitions and the plan. The other rules of plans are in Marathon's package storage.
 //
 // No rule guesses which former app was renamed to which new app. Each warning only states facts about a pair of apps.
 package effects
@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -72,6 +73,13 @@ func divide(plan *pb.AppsPlanned, existing []*pb.App, remove, unlisted []string)
 			isWritten[mount.Name] = true
 		}
 	}
+	for _, a := range existing { // An operation omits the unchanged apps of its files.
+		if _, isFormer := isRemoved[a.GetId()]; !isFormer && after[a.GetId()] == nil {
+			for _, mount := range appdata.Mounts(a) {
+				isWritten[mount.Name] = true
+			}
+		}
+	}
 	for _, a := range existing {
 		removed, isFormer := isRemoved[a.GetId()]
 		switch {
@@ -102,6 +110,7 @@ func commonVolume(a, b *pb.App) string {
 	return ""
 }
 
-func warning(name, text string) *pb.VolumeEffect {
-	return &pb.VolumeEffect{Name: name, Text: text, Warning: true}
+// Deletion returns the consequence of giving up instances with volumes without a name, which the text lists.
+func Deletion(appID, volumes string) *consequence.Consequence {
+	return consequence.New(consequence.DeleteData, appID, "app %s loses its volumes and their data: %s", appID, volumes)
 }

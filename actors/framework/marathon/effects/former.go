@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -20,7 +21,7 @@ func leftDataWarnings(c *pb.PlannedChange, formers []former) (warnings []*pb.Vol
 	if len(appdata.Mounts(c.After)) == 0 {
 		left := describeLeft(formers, "of %s, because it lacks the volume %s", func(f former, _ appdata.Mount) bool { return f.removed && f.program == program })
 		if left != "" {
-			warnings = append(warnings, warning("", "starts without the data "+left))
+			warnings = append(warnings, appdata.Consequence(consequence.LeaveData, c.After.GetId(), "starts without the data %s", left))
 		}
 	}
 	for _, effect := range c.Volumes {
@@ -34,8 +35,9 @@ func leftDataWarnings(c *pb.PlannedChange, formers []former) (warnings []*pb.Vol
 			return f.removed || f.program == program && mount.Path == empty.Path
 		})
 		if left != "" {
-			warnings = append(warnings, &pb.VolumeEffect{Name: empty.Name, Warning: true, Empty: true, Text: "starts without the data " + left +
-				"; to continue with it, first copy it to " + empty.Name + " with `troupe volume backup` and `troupe volume restore`"})
+			warning := appdata.Consequence(consequence.LeaveData, empty.Name, "starts without the data %s; to continue with it, first copy it to %s "+
+				"with `troupe volume backup` and `troupe volume restore`", left, empty.Name)
+			warning.Empty, warnings = true, append(warnings, warning)
 		}
 	}
 	return warnings
@@ -65,17 +67,18 @@ func takeoverWarnings(created *pb.App, formers []former) (warnings []*pb.VolumeE
 	for _, f := range formers {
 		for _, at := range hostPaths {
 			if stopsFirst := f.removed && len(f.Successors) > 0; !stopsFirst && slices.Contains(f.hostPaths, at) {
-				warnings = append(warnings, warning(at, "writes to "+at+" at the same time as "+f.Id+"; if that is its former name, delete that app first"))
+				warnings = append(warnings, appdata.Consequence(consequence.SecondWriter, at,
+					"writes to %s at the same time as %s; if that is its former name, delete that app first", at, f.Id))
 			}
 		}
 		switch taken := commonVolume(created, f.app); {
 		case !f.removed || taken == "":
 		case f.app.GetMembers() > 0:
-			warnings = append(warnings, warning(taken, "replaces all members of "+f.Id+" at once, under other names; a database that stores the names "+
-				"of its members, as Patroni and etcd do, then stays down. Keep the former name"))
+			warnings = append(warnings, appdata.Consequence(consequence.LoseMajority, f.Id, "replaces all members of %s at once, under other names; "+
+				"a database that stores the names of its members, as Patroni and etcd do, then stays down. Keep the former name", f.Id))
 		case hasStableHostname(f.app) && hasStableHostname(created) && appdata.Parameter(created, "hostname") == "":
-			warnings = append(warnings, warning(taken, fmt.Sprintf("gets another host name than %s; if it finds its files by that name, "+
-				"as RabbitMQ does, set hostname to the output of `troupe exec %[1]s -- hostname`", f.Id)))
+			warnings = append(warnings, &pb.VolumeEffect{Name: taken, Warning: true, Text: fmt.Sprintf("gets another host name than %s; "+
+				"if it finds its files by that name, as RabbitMQ does, set hostname to the output of `troupe exec %[1]s -- hostname`", f.Id)})
 		}
 		if len(warnings) >= maxNamed {
 			break

@@ -1,12 +1,12 @@
 package effects
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -38,8 +38,8 @@ func (w hostPathWriters) warnings(c *pb.PlannedChange) (warnings []*pb.VolumeEff
 			if theirs := pinnedHost(other); own != "" && theirs != "" && own != theirs {
 				continue
 			}
-			warnings = append(warnings, warning(at, fmt.Sprintf("writes to the same files as %s in %s if both run on one host, and otherwise lacks them; "+
-				"if that is its former name, delete that app first", other.GetId(), at)))
+			warnings = append(warnings, appdata.Consequence(consequence.SecondWriter, at, "writes to the same files as %s in %s if both run on one host, "+
+				"and otherwise lacks them; if that is its former name, delete that app first", other.GetId(), at))
 			if named++; named == maxNamed {
 				break
 			}

@@ -67,6 +67,7 @@ type Step struct {
 // New returns the operation for a request, in which no part has begun. planned contains the effects of the changes of APPLY.
 func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*pb.Operation, *pb.Refused) {
 	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
+	o.Request.Acceptance = nil // It applies only to the start.
 	var refused *pb.Refused
 	if r, ok := c.(reviser); ok {
 		refused = o.planRevision(planned, r.NextRevision())

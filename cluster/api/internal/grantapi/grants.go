@@ -125,9 +125,7 @@ func (s *Server) changeGrants(w http.ResponseWriter, r *http.Request) {
 		sendChangeError(w, err)
 		return
 	}
-	web.Value(w, http.StatusOK, struct {
-		Warning string `json:"warning,omitempty"`
-	}{s.Access.GrantWarning(r, s.Store, changes)})
+	web.Value(w, http.StatusOK, s.reportOf(r, changes))
 }
 
 func describeGrant(grant access.Grant) string {
@@ -164,11 +162,12 @@ func (s *Server) ServeTokens(w http.ResponseWriter, r *http.Request) {
 	case http.MethodPost:
 		s.createToken(w, r)
 	case http.MethodDelete:
-		if err := s.Access.RevokeToken(r, s.Store, strings.Trim(handler.NameBelow(r, "/tokens"), "/")); err != nil {
+		name := strings.Trim(handler.NameBelow(r, "/tokens"), "/")
+		if err := s.Access.RevokeToken(r, s.Store, name); err != nil {
 			sendChangeError(w, err)
 			return
 		}
-		web.Value(w, http.StatusOK, struct{}{})
+		web.Value(w, http.StatusOK, s.reportOf(r, []access.Grant{{Principal: "token:" + name}}))
 	default:
 		s.listTokens(w, r)
 	}
@@ -180,14 +179,7 @@ func (s *Server) listTokens(w http.ResponseWriter, r *http.Request) {
 		sendChangeError(w, err)
 		return
 	}
-	who, tokens := access.Rights(r), []access.TokenInfo{}
-	for _, one := range grantees {
-		if token := one.Token; token != nil && access.Administers(who, access.Name(r), one) {
-			_, name, _ := strings.Cut(one.Principal, ":")
-			tokens = append(tokens, access.TokenInfo{Name: name, Grants: visibleGrants(who, one), Created: token.Created, Expires: token.Expires, Creator: token.Creator})
-		}
-	}
-	web.Value(w, http.StatusOK, map[string]any{"tokens": tokens})
+	web.Value(w, http.StatusOK, map[string]any{"tokens": s.tokensOf(r, grantees)})
 }
 
 func (s *Server) createToken(w http.ResponseWriter, r *http.Request) {

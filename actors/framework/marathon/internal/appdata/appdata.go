@@ -82,3 +82,8 @@ func Parameter(a *pb.App, key string) (value string) {
 	}
 	return value
 }
+
+// Consequence returns an effect of an app's change that a request must accept. The text is a sentence without its subject, the app.
+func Consequence(kind, subject, format string, args ...any) *pb.VolumeEffect {
+	return &pb.VolumeEffect{Kind: kind, Name: subject, Warning: true, Text: fmt.Sprintf(format, args...)}
+}

@@ -4,6 +4,8 @@ package refusal
 import (
 	"fmt"
 
+	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -35,6 +37,15 @@ func NotFound(format string, args ...any) *pb.Refused {
 // Conflict refuses a request that the present state doesn't allow.
 func Conflict(format string, args ...any) *pb.Refused {
 	return refuse(StatusConflict, format, args...)
+}
+
+// Unaccepted refuses a request that doesn't accept all its consequences. It returns nil if it does, or if it has no acceptance.
+func Unaccepted(acceptance *consequence.Acceptance, all []*consequence.Consequence) *pb.Refused {
+	missing := acceptance.Missing(all)
+	if acceptance == nil || missing == nil {
+		return nil
+	}
+	return &pb.Refused{Status: StatusConflict, Code: calls.CodeUnaccepted, Message: consequence.Explain(missing), Consequences: missing}
 }
 
 // Outdated refuses a request that is based on an earlier state.

@@ -15,7 +15,7 @@ import (
 
 // variableEffects warns if a variable no longer has its path in a mount with data, or if a new one names another place for data.
 // The texts contain no values, which can be confidential.
-func (v View) variableEffects(from, to *pb.App) (effects volumeWarnings) {
+func (v View) variableEffects(from, to *pb.App) (effects volumeEffects) {
 	if from == nil || to == nil {
 		return nil
 	}
@@ -30,12 +30,12 @@ func (v View) variableEffects(from, to *pb.App) (effects volumeWarnings) {
 		before := pathIn(from, name)
 		i := slices.IndexFunc(kept, func(at string) bool { return strings.HasPrefix(before+"/", at+"/") })
 		if i >= 0 && pathIn(to, name) != before {
-			effects.add(kept[i], "may start without its data in %s, because the variable %s no longer has the same path there", kept[i], name)
+			effects.leaves(to.GetId(), "may start without its data in %s, because the variable %s no longer has the same path there", kept[i], name)
 		}
 	}
 	for _, name := range values.SortedKeys(to.GetEnv()) { // A new one may override that of the image, which Marathon doesn't know.
 		if after := pathIn(to, name); from.GetEnv()[name] == nil && after != "" && !slices.Contains(kept, after) && namedvolume.IsDataVariable(name) {
-			effects.add(kept[0], "may start without its data in %s, because the new variable %s names another path", strings.Join(kept, " and "), name)
+			effects.leaves(to.GetId(), "may start without its data in %s, because the new variable %s names another path", strings.Join(kept, " and "), name)
 		}
 	}
 	return effects

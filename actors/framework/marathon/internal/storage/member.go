@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -154,20 +155,21 @@ func (v View) CheckMemberHosts(p *refusal.Problems, c definition.Change) {
 }
 
 // memberEffects warns if a plan changes the number of members, because Marathon can't inform the database of the change.
-func memberEffects(c definition.Change) (effects volumeWarnings) {
+func memberEffects(c definition.Change) (effects volumeEffects) {
 	before, after := c.Before.GetMembers(), c.After.GetMembers()
 	switch last := max(before, after) - 1; {
 	case before == 0 || after == 0:
 	case after > before:
-		effects.add(appid.Member(c.ID, last), "adds the member %s; the database must also add it, unless the member registers itself", definition.MemberName(c.ID, last))
+		effects.warn(appid.Member(c.ID, last), "adds the member %s; the database must also add it, unless the member registers itself", definition.MemberName(c.ID, last))
 	case after < before:
-		effects.add(appid.Member(c.ID, last), "removes the member %s; remove it from the database first, which otherwise counts it as failed", definition.MemberName(c.ID, last))
+		effects = append(effects, appdata.Consequence(consequence.LoseMajority, c.ID,
+			"removes the member %s; remove it from the database first, which otherwise counts it as failed", definition.MemberName(c.ID, last)))
 	}
 	return effects
 }
 
 // readOnlyEffects warns if members begin to mount a volume that they can't fill. Each member gets its own, and not the one of that name.
-func (v View) readOnlyEffects(c definition.Change) (effects volumeWarnings) {
+func (v View) readOnlyEffects(c definition.Change) (effects volumeEffects) {
 	for _, volume := range c.After.GetContainer().GetVolumes() {
 		if !definition.HasMembers(c.After) || !definition.IsNamed(volume) {
 			continue
@@ -177,7 +179,7 @@ func (v View) readOnlyEffects(c definition.Change) (effects volumeWarnings) {
 			return !writes && !v.ledger.Current(name).GetUsed() && !slices.Contains(definition.VolumeNames(c.Before), name)
 		}) {
 			name := appid.Volume(c.ID, volume.Persistent.GetName())
-			effects.add(name, "doesn't get the files of the volume %s, because each member has its own, empty volume at %s; "+
+			effects.warn(name, "doesn't get the files of the volume %s, because each member has its own, empty volume at %s; "+
 				"pass files that all members need as secrets", name, volume.GetContainerPath())
 		}
 	}

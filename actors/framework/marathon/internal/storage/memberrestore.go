@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
-	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -35,8 +35,12 @@ func (v View) isReplicated(name string) bool {
 }
 
 // isConfirmed reports whether a request for a restore has the confirmation that a member's volume may need.
-func isConfirmed(msg *pb.ChangeVolume) bool {
-	return msg.Empty && msg.Confirmed || !msg.Empty && msg.WholeSet
+func (v View) isConfirmed(name string, msg *pb.ChangeVolume) bool {
+	if !msg.Empty {
+		return msg.WholeSet
+	}
+	set, _ := v.writingMember(name)
+	return msg.Confirmed || msg.Acceptance.Missing([]*consequence.Consequence{{Kind: consequence.LoseMajority, Subject: set.GetId()}}) == nil
 }
 
 // refuseMemberRequest checks the request that begins a restore of a member's volume.
@@ -44,7 +48,7 @@ func (v View) refuseMemberRequest(name string, msg *pb.ChangeVolume) *pb.Refused
 	if set, _ := v.writingMember(name); msg.WholeSet && (set == nil || msg.Empty) {
 		return refusal.Invalid("The restore of a whole set needs files, and a writable volume of one of its members; `troupe volume list` shows the volumes")
 	}
-	return v.refuseMemberRestore(name, !msg.Empty, isConfirmed(msg))
+	return v.refuseMemberRestore(name, !msg.Empty, v.isConfirmed(name, msg))
 }
 
 // refuseMemberRestore returns an error if an unconfirmed new generation of a member's volume endangers the database.
@@ -67,10 +71,9 @@ func (v View) refuseMemberRestore(name string, hasFiles, confirmed bool) *pb.Ref
 	if !v.ledger.Current(name).GetUsed() || 2*len(others) > int(set.GetMembers()) {
 		return nil
 	}
-	refused := refusal.Conflict("Without %s, %s has no healthy majority (%d of %d members). Volume %s may have data that the others lack, and an empty member "+
-		"may be unable to join; repair the others first", member, set.GetId(), len(others), set.GetMembers(), name)
-	refused.Code = calls.CodeUnconfirmed
-	return refused
+	return refusal.Unaccepted(&consequence.Acceptance{}, []*consequence.Consequence{consequence.New(consequence.LoseMajority, set.GetId(),
+		"without %s, %s has no healthy majority (%d of %d members). Volume %s may have data that the others lack, and an empty member "+
+			"may be unable to join; repair the others first", member, set.GetId(), len(others), set.GetMembers(), name)})
 }
 
 // volumesToEmpty returns the volumes of other members that must be emptied when the pending generations are committed. If a pending

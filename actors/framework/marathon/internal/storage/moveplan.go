@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -77,10 +79,25 @@ type movePlan struct {
 	hosts map[string]*wire.VolumeHost
 }
 
+// leftHostPaths returns a consequence for each path of the host to which an app of a moving group writes.
+func (v View) leftHostPaths(plan *movePlan, group movingGroup) (all []*consequence.Consequence) {
+	g := ordered.First(group.volumes, func(g *pb.VolumeRecord) bool { return plan.hosts[g.Name] != nil })
+	for _, a := range group.definitions {
+		for _, at := range appdata.HostPaths(a) {
+			if g != nil && v.sees(a.GetId()) {
+				all = append(all, consequence.New(consequence.LeaveData, at,
+					"app %s also writes to %s on %s; these files are not in %s, so they stay there", a.GetId(), at, g.Host, g.Name))
+			}
+		}
+	}
+	return all
+}
+
 func (t Turn) moveVolumes(msg *pb.ChangeVolume) actors.Message {
 	plan := &movePlan{t.Apps.Users(), map[string]resources.Resources{}, map[string]int64{}, map[string]*wire.VolumeHost{}}
 	var groups []movingGroup
 	var added []Addition
+	var left []*consequence.Consequence
 	for _, id := range append([]string{msg.Id}, msg.With...) {
 		g, refused := t.lookUpVolume(id)
 		if refused != nil {
@@ -99,9 +116,12 @@ func (t Turn) moveVolumes(msg *pb.ChangeVolume) actors.Message {
 				added = append(added, additionOf(g.Name, g.Disk))
 			}
 		}
-		groups = append(groups, group)
+		groups, left = append(groups, group), append(left, t.leftHostPaths(plan, group)...)
 	}
 	if refused := t.Cluster.CheckLimits(t.Rights, added...); refused != nil {
+		return refused
+	}
+	if refused := refusal.Unaccepted(msg.Acceptance, left); refused != nil && !msg.Check {
 		return refused
 	}
 	found := &pb.VolumesFound{}

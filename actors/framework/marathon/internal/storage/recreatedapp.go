@@ -46,7 +46,7 @@ func (v View) mountsWithData(a *pb.App) []appdata.Mount {
 // predecessorOn returns the app from which a new one takes over a volume; nil if there is none. That app is deleted, or is removed first.
 func (v View) predecessorOn(mount appdata.Mount, c definition.Change, all []definition.Change) *pb.App {
 	candidates := []*pb.App{v.deletedDefinition(c.ID)}
-	for _, id := range c.Predecessors() {
+	for _, id := range c.Removed {
 		if v.sees(id) {
 			candidates = append(candidates, v.Apps.Get(id).definition())
 		}
@@ -68,7 +68,7 @@ func (v View) predecessorOn(mount appdata.Mount, c definition.Change, all []defi
 }
 
 // recreationEffects compares a new app with its predecessors, and returns the first one; nil if it has none.
-func (v View) recreationEffects(c definition.Change, all []definition.Change) (effects volumeWarnings, former *pb.App) {
+func (v View) recreationEffects(c definition.Change, all []definition.Change) (effects volumeEffects, former *pb.App) {
 	if c.Before != nil || c.After == nil {
 		return nil, nil
 	}
@@ -84,7 +84,7 @@ func (v View) recreationEffects(c definition.Change, all []definition.Change) (e
 	}
 	for _, name := range written {
 		if !slices.Contains(definition.VolumeNames(c.After), name) && v.sees(name) {
-			effects.add(name, "doesn't get the volume %s, which has the data of a deleted app with its ID", name)
+			effects.leaves(name, "doesn't get the volume %s, which has the data of a deleted app with its ID", name)
 		}
 	}
 	if former == nil {
@@ -97,9 +97,9 @@ func (v View) recreationEffects(c definition.Change, all []definition.Change) (e
 		switch before, wrote := appdata.MountOf(owner, after.Name); {
 		case !wrote:
 		case !hasMount(mounts, before):
-			effects.add(after.Name, "gets the data of the volume %s at %s, but %s had it at %s", after.Name, after.Path, owner.GetId(), before.Path)
+			effects.leaves(after.Name, "gets the data of the volume %s at %s, but %s had it at %s", after.Name, after.Path, owner.GetId(), before.Path)
 		case after.Shared && !before.Shared:
-			effects.add(after.Name, sharingWarning, after.Name)
+			effects.shares(after.Name, sharingWarning, after.Name)
 		}
 	}
 	if len(appdata.Mounts(former)) > 0 && len(v.mountsWithData(former)) == 0 { // Its volumes were deleted too, so only paths of the host remain.
@@ -110,7 +110,7 @@ func (v View) recreationEffects(c definition.Change, all []definition.Change) (e
 
 // renameEffects warns if a new app has no data at the path where a deleted app of its group, with the same program, had its own.
 // Both the app and the volume may have been renamed.
-func (v View) renameEffects(created *pb.App) (effects volumeWarnings) {
+func (v View) renameEffects(created *pb.App) (effects volumeEffects) {
 	for g := range v.ledger.All {
 		former := v.deletedDefinition(g.Seen.GetWriter())
 		if former == nil || g.State != pb.VolumeRecord_CURRENT || appid.Parent(former.GetId()) != appid.Parent(created.GetId()) || !v.sees(g.Name) {
@@ -119,15 +119,9 @@ func (v View) renameEffects(created *pb.App) (effects volumeWarnings) {
 		left, wrote := appdata.MountOf(former, g.Name)
 		replaces := func(mount appdata.Mount) bool { return mount.Path == left.Path }
 		if wrote && appdata.Command(former).Program() == appdata.Command(created).Program() && !slices.Contains(definition.VolumeNames(created), g.Name) && !slices.ContainsFunc(v.mountsWithData(created), replaces) {
-			effects.add(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, mount that volume at %s, "+
+			effects.leaves(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, mount that volume at %s, "+
 				"or first copy it with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, left.Path)
 		}
 	}
 	return effects
-}
-
-// extendsDeleted reports whether a new app adds a volume to those of a deleted one with its ID, which still have data.
-func (v View) extendsDeleted(id, volume string) bool {
-	former := v.deletedDefinition(id)
-	return len(v.mountsWithData(former)) > 0 && !slices.Contains(definition.VolumeNames(former), volume)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -93,9 +94,9 @@ func (t Turn) Change(msg *pb.ChangeVolume) (response actors.Message, orphan *pb.
 	} else if msg.Kind == pb.ChangeVolume_COMMIT {
 		return t.commitVolumes(msg), nil
 	} else if g, refused = t.lookUpVolume(msg.Id); refused == nil && msg.Online {
-		return t.discardVolume(g), nil
+		return t.discardVolume(g, msg.Acceptance), nil
 	} else if refused == nil {
-		refused = t.deleteVolume(g)
+		refused = t.deleteVolume(g, msg.Acceptance)
 	}
 	if refused != nil {
 		return refused, nil
@@ -151,7 +152,7 @@ func (t Turn) addGeneration(msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused
 		}
 	}
 	g.Host, g.Restored, g.FormerWriter = host, !msg.Empty, t.ledger.LastWriter(current)
-	if g.Confirmed = isConfirmed(msg); g.Restored {
+	if g.Confirmed = t.isConfirmed(name, msg); g.Restored {
 		g.Origin = t.originOfRestore(name)
 	}
 	return g, nil
@@ -255,7 +256,7 @@ func (t Turn) chooseGeneration(g *pb.VolumeRecord) {
 }
 
 // deleteVolume makes a generation be destroyed when its agent is offered.
-func (t Turn) deleteVolume(g *pb.VolumeRecord) *pb.Refused {
+func (t Turn) deleteVolume(g *pb.VolumeRecord, acceptance *consequence.Acceptance) *pb.Refused {
 	if users := t.Apps.Users()[g.Name]; g.State == pb.VolumeRecord_CURRENT && len(users) > 0 {
 		if !slices.ContainsFunc(users, func(a App) bool { return a.definition() != nil }) {
 			return refusal.Conflict("Volume %s is in use by %s until its instances have ended; the app is already deleted", g.Name, users[0].id())
@@ -280,6 +281,20 @@ func (t Turn) deleteVolume(g *pb.VolumeRecord) *pb.Refused {
 		return refusal.Conflict("Volume %s may have the latest data, but its files are missing on %s; mount its disk. If that disk is lost, first choose "+
 			"the data to continue with, by `troupe volume use` or `troupe volume restore`", t.ledger.ID(g), g.Host)
 	}
+	if refused := t.refuseDeletion(g, acceptance); refused != nil {
+		return refused
+	}
 	t.ledger.Delete(ledgerEffects{t}, g)
 	return nil
+}
+
+// refuseDeletion refuses to delete a generation that may have the only copy of some files, unless the request accepts that.
+func (v View) refuseDeletion(g *pb.VolumeRecord, acceptance *consequence.Acceptance) *pb.Refused {
+	if g.Id == "" || g.State == pb.VolumeRecord_RESTORING || g.State == pb.VolumeRecord_DELETING {
+		return nil
+	}
+	id := v.ledger.ID(g)
+	return refusal.Unaccepted(acceptance, []*consequence.Consequence{
+		consequence.New(consequence.DeleteData, id, "the volume %s on %s is deleted with all its data", id, g.Host),
+	})
 }

@@ -44,7 +44,7 @@ func (t Turn) followRequests(reported []*wire.VolumeRequest) {
 		}
 	}
 	for _, g := range withdrawn {
-		t.deleteVolume(g) // It stays if an app or a job names it.
+		t.deleteVolume(g, nil) // It stays if an app or a job names it.
 	}
 }
 

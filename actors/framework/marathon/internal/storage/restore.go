@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -153,14 +154,14 @@ func (v View) switchStatus(now time.Time, g *pb.VolumeRecord, names ...string) *
 
 // discardVolume stops the instances on the current generation, and deletes it to make room for a restore. Without a current
 // generation, they wait for its commit.
-func (t Turn) discardVolume(g *pb.VolumeRecord) actors.Message {
+func (t Turn) discardVolume(g *pb.VolumeRecord, acceptance *consequence.Acceptance) actors.Message {
 	isNext := func(other *pb.VolumeRecord) bool {
 		return other.State == pb.VolumeRecord_RESTORING && other.Generation > g.Generation
 	}
 	mayNotFit := func(other *pb.VolumeRecord) bool {
 		return isNext(other) && other.Disk.GetSize() > g.Reserved && !t.ledger.Available(other)
 	}
-	switch {
+	switch unaccepted := t.refuseDeletion(g, acceptance); {
 	case g.State == pb.VolumeRecord_DELETING: // The request was repeated.
 	case g.State != pb.VolumeRecord_CURRENT || !slices.ContainsFunc(t.ledger.Of(g.Name), isNext):
 		return refusal.Conflict("Volume %s is not being replaced by a restore", t.ledger.ID(g))
@@ -169,6 +170,8 @@ func (t Turn) discardVolume(g *pb.VolumeRecord) actors.Message {
 	case slices.ContainsFunc(t.ledger.Of(g.Name), mayNotFit):
 		return refusal.Conflict("Volume %s is not deleted, because its next generation needs more than its %d MB, and has no reservation yet; restore it with --size=%[2]dMB",
 			g.Name, g.Reserved)
+	case unaccepted != nil:
+		return unaccepted
 	case t.refuseMounted(g.Name) != nil:
 		t.stopForSwitch(g.Name)
 		return t.switchStatus(t.Session.Now(), g, g.Name)

@@ -9,7 +9,9 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
@@ -36,76 +38,114 @@ func addedMounts(c definition.Change) []appdata.Mount {
 
 const sharingWarning = "lets several instances write to the volume %s at the same time, which destroys the files of most databases"
 
-// volumeWarnings are the effects of a change that a user must confirm.
-type volumeWarnings []*pb.VolumeEffect
+// volumeEffects are the effects of a change on the data of its app. Each text is a sentence without its subject, the app.
+type volumeEffects []*pb.VolumeEffect
 
-func (w *volumeWarnings) add(name, format string, args ...any) {
-	*w = append(*w, &pb.VolumeEffect{Name: name, Warning: true, Text: fmt.Sprintf(format, args...)})
+// leaves adds the consequence that the app no longer sees some data.
+func (e *volumeEffects) leaves(subject, format string, args ...any) {
+	*e = append(*e, appdata.Consequence(consequence.LeaveData, subject, format, args...))
 }
 
-// AddWarnings adds to a plan what happens to the data of each app.
-func (v View) AddWarnings(planned []*pb.PlannedChange, changes []definition.Change) {
-	writers, copies := v.outsideWriters(changes), declaredCopies(changes)
+// shares adds the consequence that some data gets a second writer.
+func (e *volumeEffects) shares(subject, format string, args ...any) {
+	*e = append(*e, appdata.Consequence(consequence.SecondWriter, subject, format, args...))
+}
+
+// warn adds an effect that needs attention, but endangers no data.
+func (e *volumeEffects) warn(name, format string, args ...any) {
+	*e = append(*e, &pb.VolumeEffect{Name: name, Warning: true, Text: fmt.Sprintf(format, args...)})
+}
+
+// AddEffects adds to a plan what happens to the data of each app.
+func (v View) AddEffects(planned []*pb.PlannedChange, changes []definition.Change) {
+	writers, copies := v.otherWriters(changes), declaredCopies(changes)
 	for n, c := range changes {
-		add := func(effect *pb.VolumeEffect, format string, args ...any) {
-			effect.Text = fmt.Sprintf(format, args...)
-			planned[n].Volumes = append(planned[n].Volumes, effect)
-		}
 		inherited, predecessor := v.recreationEffects(c, changes)
 		planned[n].PredecessorImage = predecessor.GetContainer().GetDocker().GetImage()
-		planned[n].Volumes = slices.Concat(planned[n].Volumes, memberEffects(c), v.readOnlyEffects(c), v.hostEffects(c),
-			v.variableEffects(c.Before, c.After), inherited, copies[n], v.singleWriterEffects(c), releaseEffects(c), v.overlapEffects(c, planned[n].Restart))
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(definition.VolumeNames(c.Before)))) {
-			if _, wrote := appdata.MountOf(c.Before, name); !wrote && c.After != nil && v.ledger.Current(name).GetUsed() && !slices.Contains(definition.VolumeNames(c.After), name) {
-				add(&pb.VolumeEffect{Name: name, Warning: true}, "leaves the volume %s, whose data it reads", name)
-			}
-		}
-		kept := appdata.Mounts(c.After)
-		for _, before := range appdata.Mounts(c.Before) {
-			effect := &pb.VolumeEffect{Name: before.Name, Warning: true}
-			switch after, writes := appdata.MountOf(c.After, before.Name); {
-			case !v.ledger.Current(before.Name).GetUsed():
-			case isAnonymousMount(c.Before, before) && !writes && c.After.GetInstances() > 1:
-				add(effect, "leaves the volume %s until it has one instance again; its instances start without the files in %s, and lose them at each restart", before.Name, before.Path)
-			case !slices.Contains(definition.VolumeNames(c.After), before.Name):
-				add(effect, "leaves the volume %s, which has data", before.Name)
-			case writes && !hasMount(kept, before):
-				add(effect, "gets the data of the volume %s at %s instead of %s", before.Name, after.Path, before.Path)
-			case writes && after.Shared && !before.Shared:
-				add(effect, sharingWarning, before.Name)
-			}
-		}
+		effects := slices.Concat(memberEffects(c), v.readOnlyEffects(c), v.hostEffects(c), v.variableEffects(c.Before, c.After), inherited,
+			copies[n], v.singleWriterEffects(c), releaseEffects(c), v.overlapEffects(c, planned[n].Restart), v.readerEffects(c), v.formerMountEffects(c))
 		for _, mount := range addedMounts(c) {
-			if g := v.ledger.Current(mount.Name); !g.GetUsed() && !slices.Contains(definition.VolumeNames(c.Before), mount.Name) {
-				effect := &pb.VolumeEffect{Name: mount.Name, Empty: true, Warning: c.Before != nil || v.extendsDeleted(c.ID, mount.Name)}
-				switch kept := v.ledger.Kept(mount.Name); {
-				case v.awaitsRestore(mount.Name) && v.sees(mount.Name):
-					effect.Empty = false
-					add(effect, "waits until the restore of the volume %s is complete", mount.Name)
-				case kept != nil && v.sees(mount.Name):
-					effect.Warning = true
-					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", v.ledger.State(kept), v.ledger.ID(kept), kept.Host)
-				case isAnonymousMount(c.After, mount) && c.Before.GetInstances() > 0:
-					add(effect, "gets the new, empty volume %s instead of its files in %s; docs/reference/compose.md shows how to copy them first", mount.Name, mount.Path)
-				default:
-					add(effect, "gets the new, empty volume %s", mount.Name)
-				}
-			}
-			switch g := v.ledger.Current(mount.Name); {
-			case !g.GetUsed() || slices.Contains(definition.VolumeNames(c.Before), mount.Name) || !v.sees(mount.Name):
-			case isAnonymousMount(c.After, mount) && c.Before.GetInstances() > 0:
-				add(&pb.VolumeEffect{Name: mount.Name, Warning: true}, "gets the earlier files of the volume %s instead of its present ones in %s", mount.Name, mount.Path)
-			case c.Before == nil && slices.Contains(definition.VolumeNames(v.deletedDefinition(c.ID)), mount.Name): // It returns to its own volume.
-			case g.Seen.GetWriter() != "" && g.Seen.Writer != c.ID && v.Apps.Get(g.Seen.Writer).Record == nil && v.sees(g.Seen.Writer):
-				add(&pb.VolumeEffect{Name: mount.Name}, "gets the data of the deleted app %s in the volume %s", g.Seen.Writer, mount.Name)
+			if !slices.Contains(definition.VolumeNames(c.Before), mount.Name) {
+				effects = append(effects, v.newVolumeEffects(c, mount)...)
 			}
 			for _, other := range writers(c, mount) {
-				if v.sees(other.GetId()) {
-					add(&pb.VolumeEffect{Name: mount.Name, Warning: true}, "writes to the volume %s at the same time as %s", mount.Name, other.GetId())
-				}
+				effects.shares(mount.Name, "writes to the volume %s at the same time as %s", mount.Name, other)
 			}
 		}
+		planned[n].Volumes = append(planned[n].Volumes, effects...)
 	}
+}
+
+// readerEffects finds the read-only mounts whose volume with data is exchanged for an empty one.
+func (v View) readerEffects(c definition.Change) (effects volumeEffects) {
+	before, after := volumesByPath(c.Before), volumesByPath(c.After)
+	for _, at := range values.SortedKeys(before) {
+		if before[at].GetMode() != "RO" || !definition.IsNamed(before[at]) || after[at].GetPersistent().GetName() == "" {
+			continue
+		}
+		former, next := appid.Volume(c.ID, before[at].Persistent.GetName()), appid.Volume(c.ID, after[at].Persistent.GetName())
+		if v.ledger.Current(former).GetUsed() && !v.ledger.Current(next).GetUsed() {
+			effects.leaves(next, "leaves the volume %s, whose data it reads, for the empty volume %s", former, next)
+			effects[len(effects)-1].Empty = true
+		}
+	}
+	return effects
+}
+
+// formerMountEffects compares the volumes with data to which an app writes with its next mounts.
+func (v View) formerMountEffects(c definition.Change) (effects volumeEffects) {
+	kept := appdata.Mounts(c.After)
+	for _, before := range appdata.Mounts(c.Before) {
+		switch after, writes := appdata.MountOf(c.After, before.Name); {
+		case !v.ledger.Current(before.Name).GetUsed():
+		case isAnonymousMount(c.Before, before) && !writes && c.After.GetInstances() > 1:
+			effects.leaves(before.Name, "leaves the volume %s until it has one instance again; its instances start without the files in %s, "+
+				"and lose them at each restart", before.Name, before.Path)
+		case !slices.Contains(definition.VolumeNames(c.After), before.Name):
+			effects.leaves(before.Name, "leaves the volume %s, which has data", before.Name)
+		case writes && !hasMount(kept, before):
+			effects.leaves(before.Name, "gets the data of the volume %s at %s instead of %s", before.Name, after.Path, before.Path)
+		case writes && after.Shared && !before.Shared:
+			effects.shares(before.Name, sharingWarning, before.Name)
+		}
+	}
+	return effects
+}
+
+// newVolumeEffects describes which data an app finds in a volume that it didn't mount before.
+func (v View) newVolumeEffects(c definition.Change, mount appdata.Mount) (effects volumeEffects) {
+	name, g, kept := mount.Name, v.ledger.Current(mount.Name), v.ledger.Kept(mount.Name)
+	hidesFiles := isAnonymousMount(c.After, mount) && c.Before.GetInstances() > 0
+	note := func(format string, args ...any) {
+		effects = append(effects, &pb.VolumeEffect{Name: name, Text: fmt.Sprintf(format, args...)})
+	}
+	if !g.GetUsed() {
+		switch {
+		case v.awaitsRestore(name) && v.sees(name):
+			note("waits until the restore of the volume %s is complete", name)
+			return effects
+		case kept != nil && v.sees(name):
+			effects.leaves(name, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it",
+				v.ledger.State(kept), v.ledger.ID(kept), kept.Host)
+		case hidesFiles:
+			effects.warn(name, "gets the new, empty volume %s instead of its files in %s; docs/reference/compose.md shows how to copy them first", name, mount.Path)
+		default:
+			note("gets the new, empty volume %s", name)
+		}
+		effects[0].Empty = true
+		return effects
+	}
+	writer := g.Seen.GetWriter()
+	isOfDeletedApp := writer != "" && writer != c.ID && v.Apps.Get(writer).Record == nil
+	switch {
+	case !v.sees(name):
+	case hidesFiles:
+		effects.warn(name, "gets the earlier files of the volume %s instead of its present ones in %s", name, mount.Path)
+	case c.Before == nil && slices.Contains(definition.VolumeNames(v.deletedDefinition(c.ID)), name): // It returns to its own volume.
+	case isOfDeletedApp && v.sees(writer):
+		note("gets the data of the deleted app %s in the volume %s", writer, name)
+	}
+	return effects
 }
 
 // SeparationWarning returns the first warning of a plan that an app may not find its data after a change, although it keeps its volumes;
@@ -119,16 +159,16 @@ func (v View) SeparationWarning(c definition.Change) string {
 
 // hostEffects warns if a change separates an app from the files that it has written on its host: by a changed or removed mount,
 // or by constraints that exclude the host.
-func (v View) hostEffects(c definition.Change) (effects volumeWarnings) {
+func (v View) hostEffects(c definition.Change) (effects volumeEffects) {
 	host := v.excludedHost(c)
 	for _, name := range definition.VolumeNames(c.After) {
 		if host != "" && v.ledger.Current(name).GetHost() == host {
-			effects.add(name, "can't start, because its constraints exclude %s, which has its volume %s", host, name)
+			effects.warn(name, "can't start, because its constraints exclude %s, which has its volume %s", host, name)
 			host = ""
 		}
 	}
 	if host != "" && definition.Resident(c.Before) && definition.Resident(c.After) {
-		effects.add(c.ID, "stays on %s, which has its volumes, although its constraints exclude that host", host)
+		effects.warn(c.ID, "stays on %s, which has its volumes, although its constraints exclude that host", host)
 		host = ""
 	}
 	return slices.Concat(effects, hostPathEffects(c.Before, c.After, host), hidingEffects(c.Before, c.After))
@@ -139,17 +179,17 @@ func writtenHostPath(volume *pb.Volume) string {
 }
 
 // hostPathEffects warns of changed and removed mounts of a hostPath. host is the one that the app leaves, if any.
-func hostPathEffects(from, to *pb.App, host string) (effects volumeWarnings) {
+func hostPathEffects(from, to *pb.App, host string) (effects volumeEffects) {
 	before, after := volumesByPath(from), volumesByPath(to)
 	for _, at := range values.SortedKeys(before) {
 		switch source, next := writtenHostPath(before[at]), after[at].GetHostPath(); {
 		case source == "" || to == nil:
 		case next == "":
-			effects.add(source, "no longer gets the files of %s at %s", source, at)
+			effects.leaves(source, "no longer gets the files of %s at %s", source, at)
 		case path.Clean(next) != source:
-			effects.add(source, "gets the files of %s at %s, instead of those of %s", next, at, source)
+			effects.leaves(source, "gets the files of %s at %s, instead of those of %s", next, at, source)
 		case host != "" && path.IsAbs(source):
-			effects.add(source, "leaves %s, which keeps the files in %s; copy them to the next host first", host, source)
+			effects.leaves(source, "leaves %s, which keeps the files in %s; copy them to the next host first", host, source)
 		}
 	}
 	return effects
@@ -157,7 +197,7 @@ func hostPathEffects(from, to *pb.App, host string) (effects volumeWarnings) {
 
 // overlapEffects warns if a change starts a second instance next to the only one, which writes to a hostPath. Unlike with a
 // volume, Marathon can't tell whether the instances may share these files.
-func (v View) overlapEffects(c definition.Change, restarts bool) (effects volumeWarnings) {
+func (v View) overlapEffects(c definition.Change, restarts bool) (effects volumeEffects) {
 	if c.Before.GetInstances() != 1 || c.After.GetInstances() == 0 || !runsOnOneHost(c.After) || v.excludedHost(c) != "" {
 		return nil
 	}
@@ -168,9 +208,9 @@ func (v View) overlapEffects(c definition.Change, restarts bool) (effects volume
 		switch source := writtenHostPath(after[at]); {
 		case !path.IsAbs(source) || path.Clean(before[at].GetHostPath()) != source:
 		case c.After.GetInstances() > 1:
-			effects.add(source, "lets several instances write to %s at the same time, which destroys the files of most databases", source)
+			effects.shares(source, "lets several instances write to %s at the same time, which destroys the files of most databases", source)
 		case restarts && startsFirst:
-			effects.add(source, "starts its new instance while the old one still writes to %s; for a database, "+
+			effects.shares(source, "starts its new instance while the old one still writes to %s; for a database, "+
 				"set minimumHealthCapacity and maximumOverCapacity of its upgradeStrategy to 0", source)
 		}
 	}
@@ -188,19 +228,19 @@ func runsOnOneHost(a *pb.App) bool {
 }
 
 // hidingEffects warns of new mounts that hide a folder of a volume.
-func hidingEffects(from, to *pb.App) (effects volumeWarnings) {
+func hidingEffects(from, to *pb.App) (effects volumeEffects) {
 	before, after, written := volumesByPath(from), volumesByPath(to), appdata.Mounts(from)
 	covers := func(at string) bool {
 		return slices.ContainsFunc(written, func(outer appdata.Mount) bool { return strings.HasPrefix(at+"/", outer.Path+"/") })
 	}
 	for _, at := range values.SortedKeys(after) {
 		if source := after[at].GetHostPath(); source != "" && before[at] == nil && covers(at) {
-			effects.add(source, "gets the files of %s at %s, which hide those of its volume there", source, at)
+			effects.leaves(source, "gets the files of %s at %s, which hide those of its volume there", source, at)
 		}
 	}
 	for _, at := range tmpfsPaths(to) {
 		if !slices.Contains(tmpfsPaths(from), at) && covers(at) && after[at] == nil && !slices.Contains(definition.AnonymousPaths(to), at) {
-			effects.add(at, "gets an empty tmpfs at %s, which hides the files of its volume there, and loses its own at each restart", at)
+			effects.leaves(to.GetId(), "gets an empty tmpfs at %s, which hides the files of its volume there, and loses its own at each restart", at)
 		}
 	}
 	return effects

@@ -60,6 +60,37 @@ func (v View) outsideWriters(changes []definition.Change) func(definition.Change
 	}
 }
 
+// otherWriters returns a function that names the apps next to which an app begins to write to a volume, unless both sides share it. For a
+// volume with data, these are all apps that write to it now and will continue, whatever their programs and files. An app that returns to its
+// own volume after a deletion has none. A volume without data can be shared by the apps of one file.
+func (v View) otherWriters(changes []definition.Change) func(definition.Change, appdata.Mount) []string {
+	outside := v.outsideWriters(changes)
+	var users map[string][]App // read on first use, because most requests add no volume
+	next := map[string]*pb.App{}
+	for _, c := range changes {
+		next[c.ID] = c.After
+	}
+	return func(c definition.Change, mount appdata.Mount) (ids []string) {
+		for _, other := range outside(c, mount) {
+			ids = append(ids, other.GetId())
+		}
+		if _, returns := appdata.MountOf(v.deletedDefinition(c.ID), mount.Name); !returns && v.ledger.Current(mount.Name).GetUsed() {
+			if users == nil {
+				users = v.Apps.Users()
+			}
+			for _, a := range users[mount.Name] {
+				_, wrote := appdata.MountOf(a.definition(), mount.Name)
+				theirs, writes := appdata.MountOf(cmp.Or(next[a.id()], a.definition()), mount.Name)
+				if isShared := theirs.Shared && mount.Shared; wrote && writes && !isShared && !slices.Contains(c.Removed, a.id()) {
+					ids = append(ids, a.id())
+				}
+			}
+		}
+		slices.Sort(ids)
+		return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return !v.sees(id) })
+	}
+}
+
 // CheckWriters rejects an app that would run the program of another one on the same files, as after renaming a database.
 func (v View) CheckWriters(p *refusal.Problems, changes []definition.Change) {
 	writers := v.outsideWriters(changes)
@@ -129,24 +160,24 @@ func (v View) OmitHeldVolumes(run *pb.App) (names []string) {
 
 // singleWriterEffects warns if a change removes the setting singleWriter from a volume with data. The volume keeps the setting of a
 // deleted app, so a new app can remove it, too.
-func (v View) singleWriterEffects(c definition.Change) (effects volumeWarnings) {
+func (v View) singleWriterEffects(c definition.Change) (effects volumeEffects) {
 	for _, mount := range v.mountsWithData(c.After) {
 		if g := v.ledger.Current(mount.Name); g.Disk.GetSingleWriter() && !g.Requested && !mount.SingleWriter && !c.Unchanged() {
-			effects.add(mount.Name, "removes singleWriter from the volume %s, so other tasks can write to it at the same time", mount.Name)
+			effects.shares(mount.Name, "removes singleWriter from the volume %s, so other tasks can write to it at the same time", mount.Name)
 		}
 	}
 	return effects
 }
 
 // releaseEffects warns that an app's releases won't get a volume with a single writer. It warns only for the change that causes this.
-func releaseEffects(c definition.Change) (effects volumeWarnings) {
+func releaseEffects(c definition.Change) (effects volumeEffects) {
 	isWithheld := func(a *pb.App, name string) bool {
 		mount, _ := appdata.MountOf(a, name)
 		return mount.SingleWriter && a.Release != nil && !definition.RunsItself(a)
 	}
 	for _, mount := range appdata.Mounts(c.After) {
 		if isWithheld(c.After, mount.Name) && !isWithheld(c.Before, mount.Name) {
-			effects.add(mount.Name, "runs its releases without the volume %s while an instance writes to it; migrate these files when the instance starts", mount.Name)
+			effects.warn(mount.Name, "runs its releases without the volume %s while an instance writes to it; migrate these files when the instance starts", mount.Name)
 		}
 	}
 	return effects
@@ -221,9 +252,9 @@ func (w programWriters) add(key programOnVolume, id string, shared bool) (other 
 
 // declaredCopies returns a warning for each change that adds a copy of an app in its own file. That is allowed, but it is also the
 // result of copying the definition of a database, and forgetting to rename its volume.
-func declaredCopies(changes []definition.Change) []volumeWarnings {
+func declaredCopies(changes []definition.Change) []volumeEffects {
 	writers := programWriters{}
-	warnings := make([]volumeWarnings, len(changes))
+	warnings := make([]volumeEffects, len(changes))
 	for _, isAdded := range []bool{false, true} { // The existing writers come first.
 		for n, c := range changes {
 			for _, mount := range appdata.Mounts(c.After) {
@@ -232,7 +263,7 @@ func declaredCopies(changes []definition.Change) []volumeWarnings {
 					continue
 				}
 				if other := writers.add(key, c.ID, mount.Shared); isAdded && other != "" {
-					warnings[n].add(mount.Name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", other, mount.Name)
+					warnings[n].shares(mount.Name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", other, mount.Name)
 				}
 			}
 		}
@@ -240,7 +271,7 @@ func declaredCopies(changes []definition.Change) []volumeWarnings {
 	return warnings
 }
 
-// copyTroubles reports the running apps with the same program on the same files, because scripts only get the warning of a plan.
+// copyTroubles reports the running apps with the same program on the same files, because the routes of Marathon check no consequences.
 // These are notices, because the servers can use different folders of the volume.
 func (v View) copyTroubles() (found []*trouble.Trouble) {
 	if v.ledger.Len() == 0 {

@@ -5,9 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -33,21 +31,6 @@ type clusterState struct {
 // ReadCluster returns a reader for the state of the apps.
 func (p Marathon) ReadCluster(ctx context.Context) *clusterState {
 	return &clusterState{Marathon: p, ctx: ctx, statuses: map[string]*pb.AppStatus{}}
-}
-
-// Preview returns the operation for a start or a restart, without changing anything; nil if Marathon would refuse it.
-func (s *clusterState) Preview(request Request) *pb.Operation {
-	msg := &pb.StartOperation{
-		Kind: pb.StartOperation_Kind(pb.StartOperation_Kind_value[strings.ToUpper(request.Kind)]),
-		Apps: request.Apps, Group: request.Group, Profiles: request.Profiles,
-		Settings: &pb.ChangeApps{Force: request.Parameters.Has("force"), Images: request.Parameters["image"]},
-	}
-	for i, id := range request.changedApps() {
-		fields := slices.Collect(maps.Keys(request.Definitions[i]))
-		msg.Changes = append(msg.Changes, &pb.AppChange{Kind: pb.AppChange_UPDATE, App: &pb.App{Id: &id}, Fields: fields})
-	}
-	op, _ := operation.New(msg, nil, s)
-	return op
 }
 
 // get reads a resource, and reports whether it exists.

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -59,7 +60,7 @@ func (d *Declared) DefineChanges(set *flags.Set) {
 	d.Force = set.Bool("force", false, "replace deployments that are in progress, and take jobs from other groups")
 	d.Detach = set.Bool("detach", false, "don't wait until the changes are complete")
 	d.Rollback = set.Bool("rollback", false, "if new instances of an app fail, restore its last version that worked")
-	d.Timeout = DefineTimeout(set)
+	d.Timeout, d.Consent = DefineTimeout(set), consent.Define(set)
 }
 
 // plain returns definitions without the fields that describe the state of an app.

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -81,7 +82,7 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 	if reason == "" {
 		return nil
 	}
-	return []VolumeEffect{{Warning: true, Text: "may start without its data: " + reason}}
+	return []VolumeEffect{{Kind: consequence.LeaveData, Warning: true, Text: "may start without its data: " + reason}}
 }
 
 // movedData returns why the new image of an app with a writable mount looks for its data elsewhere; empty if it doesn't. It is also

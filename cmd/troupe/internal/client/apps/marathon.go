@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 )
 
 // Marathon is a client with the flags of the commands that change apps. Functions that don't need the flags take a
@@ -28,6 +29,8 @@ type Marathon struct {
 	API
 	Force *bool // nil for commands that change nothing
 	Quiet *bool // nil like force
+	// Consent has the consequences that the user accepts for all changes of the command.
+	Consent *consent.Consent
 }
 
 // API renames the embedded client. A field named Client would hide the field Client of cli.Service.
@@ -38,7 +41,7 @@ var MarathonService = builtin.Marathon
 
 // ClientOf returns a client without the flags for changes.
 func ClientOf(service cli.Service) Marathon {
-	return Marathon{API: marathonapi.Of(service)}
+	return Marathon{API: marathonapi.Of(service), Consent: &consent.Consent{}}
 }
 
 // DefineMarathon defines the flags for the connection to Marathon.
@@ -73,7 +76,13 @@ func DefineMarathonChange(set *flags.Set) Marathon {
 	p := DefineMarathon(set)
 	p.Force = set.Bool("force", false, "replace deployments that are in progress")
 	p.Quiet = set.BoolP("quiet", "q", false, "don't print the state of the app after the change")
+	p.Consent = consent.Define(set)
 	return p
+}
+
+// change sends a request, and repeats it if the user accepts the consequences for which Marathon refuses it.
+func (p Marathon) change(ctx context.Context, method, path string, body, result any) error {
+	return p.Consent.Do(ctx, func(ctx context.Context) error { return p.Call(ctx, method, path, body, result) })
 }
 
 // begunDeployment is the response to a change.
@@ -90,7 +99,7 @@ func (p Marathon) begin(ctx context.Context, method, path string, body any) (beg
 	if *p.Force || method == http.MethodDelete {
 		query.Set("force", strconv.FormatBool(*p.Force))
 	}
-	err = p.Call(ctx, method, path+"?"+query.Encode(), body, &begun)
+	err = p.change(ctx, method, path+"?"+query.Encode(), body, &begun)
 	return begun, explainConflict(ctx, p.API, err)
 }
 

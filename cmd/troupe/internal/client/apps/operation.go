@@ -80,7 +80,10 @@ func (f Rollouts) Start(ctx context.Context, out io.Writer, request Request) (*C
 	for _, id := range request.changedApps() {
 		c.Before[id], _ = f.App(ctx, id) // The request reports errors.
 	}
-	if err := c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request); err != nil {
+	start := func(ctx context.Context) error {
+		return c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request)
+	}
+	if err := f.Consent.Do(ctx, start); err != nil {
 		return nil, cmp.Or(f.Unsupported(err, "can't carry out this change"), explainConflict(ctx, f.API, err))
 	}
 	c.announce(ctx)

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
@@ -40,11 +40,29 @@ type PlannedService struct {
 // Releases returns the apps whose releases the change runs.
 func (s PlannedService) Releases() []string { return s.gates.Releases }
 
-// VolumeEffect is what a change of an app means for the data in a named volume.
+// VolumeEffect is what a change of an app means for its data; see pb.VolumeEffect.
 type VolumeEffect struct {
-	Name, Text string
-	// Warning means that the user should confirm the change. Empty means that the volume has no data.
-	Warning, Empty bool
+	Name, Text, Kind string
+	Warning, Empty   bool
+}
+
+// UnmarshalJSON treats the warnings of version 0.4.0, which have no kinds, as consequences.
+func (e *VolumeEffect) UnmarshalJSON(text []byte) error {
+	type plain VolumeEffect
+	effect := plain{Kind: consequence.LeaveData}
+	err := json.Unmarshal(text, &effect)
+	if *e = VolumeEffect(effect); !e.Warning {
+		e.Kind = ""
+	}
+	return err
+}
+
+// Consequence returns nil if no request has to accept the effect of a change of this app.
+func (e VolumeEffect) Consequence(appID string) *consequence.Consequence {
+	if e.Kind == "" {
+		return nil
+	}
+	return consequence.New(e.Kind, cmp.Or(e.Name, appID), "app %s %s", appID, e.Text)
 }
 
 type plannedGates struct {
@@ -154,14 +172,4 @@ func invalidIn(refused *builtin.Refusal) (all []Invalid) {
 		}
 	}
 	return all
-}
-
-// Confirmations returns the texts that the user should confirm.
-func (s PlannedService) Confirmations() (texts []string) {
-	for _, effect := range slices.Concat(s.Volumes, s.Warnings) {
-		if effect.Warning {
-			texts = append(texts, effect.Text)
-		}
-	}
-	return texts
 }

@@ -9,13 +9,14 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // DefineRestarts defines the flags for Restart.
 func DefineRestarts(set *flags.Set, d *Declared) {
 	d.Force = set.Bool("force", false, "replace deployments that are in progress")
-	d.Timeout = DefineTimeout(set)
+	d.Timeout, d.Consent = DefineTimeout(set), consent.Define(set)
 }
 
 // HasInstances reports whether the app or pod should run.

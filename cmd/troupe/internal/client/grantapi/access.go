@@ -33,11 +33,10 @@ func ListAt(ctx context.Context, leader cli.Endpoint, path string) ([]access.Gra
 	return answer.Grants, Unsupported(err)
 }
 
-// Change makes all changes or none. With dryRun, the master only checks them. The master warns of users that it doesn't know.
-func Change(ctx context.Context, leader cli.Endpoint, changes []access.Grant, dryRun bool) (warning string, err error) {
-	var answer struct{ Warning string }
-	err = post(ctx, leader, fmt.Sprintf("/access?dry_run=%t", dryRun), changes, &answer)
-	return cli.Printable(answer.Warning), err
+// Change makes all changes or none. With dryRun, the master only checks them.
+func Change(ctx context.Context, leader cli.Endpoint, changes []access.Grant, dryRun bool) (report access.ChangeReport, err error) {
+	err = post(ctx, leader, fmt.Sprintf("/access?dry_run=%t", dryRun), changes, &report)
+	return report, err
 }
 
 func post(ctx context.Context, leader cli.Endpoint, path string, body, into any) error {

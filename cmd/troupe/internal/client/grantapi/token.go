@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,8 +78,9 @@ func ListTokens(ctx context.Context, leader cli.Endpoint) ([]access.TokenInfo, e
 }
 
 // RevokeToken deletes a token.
-func RevokeToken(ctx context.Context, leader cli.Endpoint, name string) error {
-	return leader.Exchange(ctx, http.MethodDelete, "/tokens/"+name, nil, nil)
+func RevokeToken(ctx context.Context, leader cli.Endpoint, name string) (report access.ChangeReport, err error) {
+	err = leader.Exchange(ctx, http.MethodDelete, "/tokens/"+name, nil, &report)
+	return report, err
 }
 
 // WarnOfCreatedTokens names the valid tokens that these principals have created, because they may still know the secrets. It is called
@@ -88,15 +88,8 @@ func RevokeToken(ctx context.Context, leader cli.Endpoint, name string) error {
 func WarnOfCreatedTokens(ctx context.Context, leader cli.Endpoint, warnings io.Writer, creators ...string) {
 	tokens, _ := ListTokens(ctx, leader)
 	for _, creator := range creators {
-		var names []string
-		for _, token := range tokens {
-			if token.Creator == creator && !IsExpired(token) {
-				names = append(names, token.Name)
-			}
-		}
-		if len(names) > 0 {
-			fmt.Fprintf(warnings, "warning: the tokens that %s has created stay valid: %s; see `troupe token list`, and end them with `troupe token revoke`\n",
-				cli.Printable(creator), cli.Printable(strings.Join(names, ", ")))
+		if warning := access.CreatedTokensWarning(creator, tokens, time.Now()); warning != "" {
+			fmt.Fprintln(warnings, "warning: "+cli.Printable(warning))
 		}
 	}
 }

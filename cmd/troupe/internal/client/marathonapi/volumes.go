@@ -75,7 +75,6 @@ type VolumeSettings struct {
 	Size  int64  `json:"size"` // in MB
 	Empty bool   `json:"empty"`
 	// Only for the volumes of members.
-	Confirmed bool `json:"confirmed,omitempty"`
 	WholeSet  bool `json:"wholeSet,omitempty"`
 }
 

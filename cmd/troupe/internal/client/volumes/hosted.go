@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/messages/consequence"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -20,6 +21,15 @@ type Hosted struct {
 // later writes.
 func (v Hosted) IsOnlyCopy() bool {
 	return !v.listed.IsKept() && !slices.Contains([]string{"deleting", "restoring"}, v.listed.State)
+}
+
+// LeftOn returns the consequence of removing the host with the only copy. The master uses the same subject.
+func (v Hosted) LeftOn(host string) *consequence.Consequence {
+	subject := v.PersistenceID
+	if v.listed.ID != "" && v.listed.State != "orphaned" {
+		subject = v.listed.Name
+	}
+	return consequence.New(consequence.LeaveData, subject, "the volume %v is left behind on %s", v, host)
 }
 
 // IsMovable reports whether the volume is the current generation of a named volume.

@@ -101,7 +101,7 @@ func (c Client) SwitchTo(ctx context.Context, filled []marathonapi.Volume) ([]ma
 	first := filled[0]
 	commit := func() (marathonapi.Volume, error) { return c.CommitOnlineRestore(ctx, first.ID, ids[1:]...) }
 	now, err := c.whenUnused(ctx, commit, func(v marathonapi.Volume) bool { return v.State != "restoring" })
-	if rest.CodeOf(err) == calls.CodeUnconfirmed {
+	if rest.CodeOf(err) == calls.CodeUnaccepted {
 		return nil, err
 	}
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -140,7 +141,7 @@ func checkDiscard(ctx context.Context, leader cli.Endpoint, current marathonapi.
 // discard deletes the current generation, and waits until its space is free.
 func (c Client) discard(ctx context.Context, current marathonapi.Volume) error {
 	remove := func() (marathonapi.Volume, error) {
-		return c.DeleteVolumeOnline(ctx, fmt.Sprintf("%s@%d", current.Name, current.Generation))
+		return c.DeleteVolumeOnline(consent.Deleting(ctx, current.ID), fmt.Sprintf("%s@%d", current.Name, current.Generation))
 	}
 	deleting, err := c.whenUnused(ctx, remove, func(v marathonapi.Volume) bool { return !v.IsCurrent() })
 	if err != nil {

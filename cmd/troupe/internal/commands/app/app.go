@@ -225,10 +225,8 @@ func newAppCancelCommand() *cobra.Command {
 		if len(app.Deployments) == 0 {
 			return cli.NotFound(fmt.Errorf("no deployment of %s in progress", app.ID))
 		}
-		if !*yes && !*way.Force {
-			if err := confirmCancel(command.Context(), way.API, app.ID); err != nil {
-				return err
-			}
+		if *yes {
+			way.Consent.AcceptDeletion(app.ID)
 		}
 		defer apps.ReportOpened(command.Context(), way.API, command.ErrOrStderr(), app)
 		return changeApp(command, way, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0].ID), nil)
@@ -239,15 +237,13 @@ func newAppCancelCommand() *cobra.Command {
 func newAppDeleteCommand() *cobra.Command {
 	var yes, purge *bool
 	command := newStackCommand("delete", "Delete an app and stop its instances", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
+		if *yes {
+			way.Consent.AcceptDeletion(appid.Absolute(id))
+		}
 		if isGroup {
 			return deleteGroup(command, way, id, *purge, *yes)
 		} else if *purge {
 			return cli.UsageError{Err: errors.New("flag --purge requires --group")}
-		}
-		if !*yes {
-			if err := confirmDeletion(command.Context(), way.API, id); err != nil {
-				return err
-			}
 		}
 		defer watchReversals(command, way, id)()
 		return changeApp(command, way, id, "DELETE", builtin.AppPath(id, ""), nil)

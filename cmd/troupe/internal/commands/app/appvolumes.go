@@ -2,18 +2,17 @@ package app
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -78,8 +77,8 @@ func orDefault(fields map[string]any, name string, value any) {
 	}
 }
 
-// confirmEffects asks on a terminal before the fields of a change endanger the data in volumes, or run an app without it. Scripts
-// get warnings. It ignores errors, which the change itself reports. images are those that the change deploys, as NAME@DIGEST.
+// confirmEffects prints the warnings for the fields of a change, and requires the user's consent to its consequences. These include
+// those of a new image, which Marathon doesn't know. It ignores errors, which the change itself reports. images are those that the change deploys, as NAME@DIGEST.
 func confirmEffects(command *cobra.Command, f apps.Rollouts, fields map[string]any, images ...string) error {
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
 	if existing, err := f.App(ctx, id); err == nil {
@@ -89,22 +88,20 @@ func confirmEffects(command *cobra.Command, f apps.Rollouts, fields map[string]a
 	}
 	maps.Copy(definition, fields)
 	planned, _, _ := apps.Declared{Rollouts: f, Images: images}.Plan(ctx, []map[string]any{definition}, true)
-	var warnings []string
+	var consequences []*consequence.Consequence
 	for _, change := range planned {
 		if command.Flags().Lookup("cpus") != nil {
 			warnOfDefaults(command, f, id, change)
 		}
-		for _, text := range change.Confirmations() {
-			warnings = append(warnings, cli.Printable("app "+id+" "+text))
+		for _, effect := range slices.Concat(change.Volumes, change.Warnings) {
+			if c := effect.Consequence(id); c != nil {
+				consequences = append(consequences, c)
+			} else if effect.Warning {
+				fmt.Fprintln(command.ErrOrStderr(), cli.Printable("warning: app "+id+" "+effect.Text))
+			}
 		}
 	}
-	if len(warnings) > 0 && terminal.IsAttended() {
-		return terminal.Confirm(strings.Join(warnings, "\n") + "\nContinue?")
-	}
-	for _, warning := range warnings {
-		fmt.Fprintln(command.ErrOrStderr(), "warning: "+warning)
-	}
-	return nil
+	return f.Consent.Require(consequences)
 }
 
 // confirmFlags calls confirmEffects for the change that rollOutFlags will make. If the command names a pushed tag, that change includes the
@@ -116,28 +113,4 @@ func confirmFlags(command *cobra.Command, f apps.Rollouts, given appFlags, id st
 		}
 	}
 	return confirmEffects(command, f, app)
-}
-
-// confirmDeletion asks on a terminal before an app with volumes without a name is deleted.
-func confirmDeletion(ctx context.Context, client marathonapi.Client, id string) error {
-	if !terminal.IsAttended() {
-		return nil
-	}
-	volumes, err := apps.OwnVolumesAt(ctx, client, id, false)
-	if err != nil || len(volumes) == 0 {
-		return err
-	}
-	return terminal.Confirm(cli.Printable(fmt.Sprintf("This also deletes the volumes of %s and their data: %s. Continue?", appid.Absolute(id), strings.Join(volumes, ", "))))
-}
-
-// confirmCancel is confirmDeletion for the rollback of a deployment, which deletes an app that it has created.
-func confirmCancel(ctx context.Context, client marathonapi.Client, id string) error {
-	if !terminal.IsAttended() {
-		return nil
-	}
-	found, err := apps.ReadVersions(ctx, client, id)
-	if err != nil || len(found.Versions) > 1 {
-		return err
-	}
-	return confirmDeletion(ctx, client, id)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -41,20 +39,6 @@ func deleteGroup(command *cobra.Command, p apps.Marathon, id string, purge, yes 
 		return purgeGroup(command, p, id, members, exists, yes)
 	} else if !exists {
 		return cli.NotFound(fmt.Errorf("the group %s doesn't exist", id))
-	}
-	if !yes && terminal.IsAttended() {
-		var lost []string
-		for _, one := range members {
-			volumes, err := apps.OwnVolumesAt(ctx, p.API, one.ID, one.Pod)
-			if lost = append(lost, volumes...); err != nil {
-				return err
-			}
-		}
-		if len(lost) > 0 {
-			if err := terminal.Confirm(cli.Printable("This also deletes these volumes and their data: " + strings.Join(lost, ", ") + ". Continue?")); err != nil {
-				return err
-			}
-		}
 	}
 	if err := p.ChangeAndWait(ctx, "DELETE", "/v2/groups"+id, nil); err != nil || *p.Quiet {
 		return err

@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	storedimages "github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
@@ -92,6 +93,7 @@ func purgeGroup(command *cobra.Command, p apps.Marathon, id string, members []*a
 			return err
 		}
 	}
+	p.Consent.AcceptDeletion(id)
 	// A group also looks empty to a user who may not view it. The request makes a script with such credentials fail.
 	if !isEmpty || yes {
 		if err := p.ChangeAndWait(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil && !cli.IsNotFound(err) {
@@ -302,7 +304,7 @@ func (p purge) listVolumes(ctx context.Context) (found []purgeItem, err error) {
 			}
 			deleting := volume
 			if volume.State != "deleting" {
-				deleting, err = p.marathon.DeleteVolume(ctx, volume.ID)
+				deleting, err = p.marathon.DeleteVolume(consent.Deleting(ctx, volume.ID), volume.ID)
 			}
 			return cmp.Or(err, errors.New(cmp.Or(deleting.Problem, "its host hasn't deleted it yet")))
 		}

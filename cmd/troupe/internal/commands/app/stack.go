@@ -130,18 +130,9 @@ func addPushedImages(command *cobra.Command, p apps.Marathon, request *apps.Requ
 	return err
 }
 
-// launchApps carries out a start or a restart. If it starts stopped apps, the user first confirms the effects on their data.
+// launchApps carries out a start or a restart.
 func launchApps(command *cobra.Command, p apps.Marathon, request apps.Request) error {
 	ctx, way := command.Context(), p.Awaiting()
-	for _, part := range p.ReadCluster(ctx).Preview(request).GetParts() { // The operation reports errors.
-		for _, t := range part.Targets {
-			if instances := t.Change.GetApp().GetInstances(); instances > 0 {
-				if err := confirmEffects(command, way, map[string]any{"id": t.Id, "instances": instances}); err != nil {
-					return err
-				}
-			}
-		}
-	}
 	c, err := way.Start(ctx, command.ErrOrStderr(), request)
 	if err != nil {
 		return err

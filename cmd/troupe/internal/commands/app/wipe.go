@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -8,7 +9,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 func newAppWipeCommand() *cobra.Command {
@@ -19,16 +21,15 @@ func newAppWipeCommand() *cobra.Command {
 A new instance starts with empty volumes. Named volumes are kept.`,
 		Args: cli.Arguments(2, 2, "an app and one of its tasks"),
 	}
-	way, yes := apps.DefineMarathon(flags.On(command.Flags())), cli.DefineYesForVolumes(command)
+	set := flags.On(command.Flags())
+	way, user, yes := apps.DefineMarathon(set), consent.Define(set), cli.DefineYesForVolumes(command)
 	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		id, task := args[0], args[1]
-		if !*yes {
-			if err := terminal.Confirm(cli.Printable("This deletes the volumes without a name of " + task + ", and their data. Continue?")); err != nil {
-				return err
-			}
+		if *yes {
+			user.AcceptDeletion(appid.Absolute(id))
 		}
-		if err := way.WipeTask(command.Context(), id, task); err != nil {
+		if err := user.Do(command.Context(), func(ctx context.Context) error { return way.WipeTask(ctx, id, task) }); err != nil {
 			return cli.ForScripts(err)
 		}
 		_, err := fmt.Fprintf(command.OutOrStdout(), "%s: given up\n", cli.Printable(task))

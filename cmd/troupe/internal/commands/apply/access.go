@@ -90,9 +90,9 @@ func (p planner) planAccess(ctx context.Context, all []definition) (changes []ch
 	if p.withoutCluster || len(changes) == 0 {
 		return changes, nil
 	}
-	switch warning, err := grantapi.Change(ctx, leader, needed, true); {
+	switch report, err := grantapi.Change(ctx, leader, needed, true); {
 	case err == nil:
-		changes[0].Note = warning
+		changes[0].Note = report.Warning
 	case cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused: // A reviewer can see the plan without the permission.
 		changes[0].Note = "you can't apply this: " + err.Error()
 	default:

@@ -16,6 +16,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := checkCompared(changes); err != nil {
 		return err
 	}
+	if err := p.requireConsent(changes); err != nil {
+		return err
+	}
 	var revised *revision
 	of := func(kinds ...string) (some []change) {
 		for _, c := range changes {

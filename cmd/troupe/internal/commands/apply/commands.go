@@ -194,12 +194,9 @@ A definition describes an app completely: fields that are missing in the file ge
 	common := defineCommon(set)
 	command.Args = common.paths
 	common.marathon.DefineChanges(set)
-	yes := command.Flags().BoolP("yes", "y", false, "don't ask for confirmation of changes that affect data in volumes")
+	command.Flags().BoolP("yes", "y", false, "has no effect; a change that endangers data needs --accept")
 	apply := func(ctx context.Context, out io.Writer, changes []change) error {
 		if err := refuseTakeovers(changes); err != nil && !common.marathon.IsForced() {
-			return err
-		}
-		if err := common.confirmVolumes(ctx, command.ErrOrStderr(), changes, *yes); err != nil {
 			return err
 		}
 		defer common.warnOfUnservedPorts(ctx, command.ErrOrStderr())

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/diff"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -42,8 +43,9 @@ type change struct {
 	Note string `json:"note,omitempty"`
 	// Volumes are the persistent volumes that a removal deletes.
 	Volumes []string `json:"deletedVolumes,omitempty"`
-	// Warnings are the effects on named volumes that the user should confirm.
-	Warnings []string `json:"warnings,omitempty"`
+	// Warnings are the effects on data that need attention. Consequences are those that the user must accept.
+	Warnings     []string                   `json:"warnings,omitempty"`
+	Consequences []*consequence.Consequence `json:"consequences,omitempty"`
 
 	// first means that an app is removed before the other changes, because another app takes over its volume, port or domain. A job is
 	// removed first if it becomes an app, unless a revision defers that.
@@ -393,7 +395,7 @@ func (p planner) planJobs(ctx context.Context, scheduled []definition) ([]change
 				c.Action = keep
 			}
 		}
-		c.Warnings = jobVolumeWarnings(one.Before, one.After)
+		c.addJobVolumeEffects(one.Before, one.After)
 		if one.Next != 0 && c.isOne() {
 			c.Note = "runs next at " + time.UnixMilli(one.Next).Format(time.DateTime)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -57,6 +58,8 @@ type savedChange struct {
 	// Version and OwnVolumes describe an app or a pod that is removed. Plans of earlier builds lack them.
 	Version    string   `json:"version,omitempty"`
 	OwnVolumes []string `json:"ownVolumes,omitempty"`
+	// Consequences are missing in the plans of 0.4.0. Marathon finds those of apps again.
+	Consequences []*consequence.Consequence `json:"consequences,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -81,7 +84,7 @@ func (p planner) save(ctx context.Context, path string, cluster savedCluster, ch
 			withData := slices.DeleteFunc(sortedKeys(document.WrittenVolumes(c.ID, c.after)), func(name string) bool { return slices.Contains(c.empty, name) })
 			plan.Changes = append(plan.Changes, savedChange{
 				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, withData,
-				c.definition.fromCompose, c.secrets, c.version, c.Volumes,
+				c.definition.fromCompose, c.secrets, c.version, c.Volumes, c.Consequences,
 			})
 		}
 	}
@@ -135,7 +138,7 @@ func (p savedPlan) changes() []change {
 		all[i] = change{
 			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images,
 			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition, fromCompose: c.Compose}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
-			secrets: c.Secrets,
+			secrets: c.Secrets, Consequences: c.Consequences,
 		}
 	}
 	return all

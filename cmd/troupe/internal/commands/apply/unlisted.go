@@ -69,7 +69,7 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 			changes[i].prependNote("becomes the job " + compose.JobName(c.ID))
 		}
 		if len(c.Volumes) > 0 {
-			changes[i].prependNote(describeDeletion(c.Volumes))
+			changes[i].prependNote("deletes its volumes and their data: " + strings.Join(c.Volumes, ", "))
 		}
 	}
 	stored, err := p.chronos.Variables(ctx)

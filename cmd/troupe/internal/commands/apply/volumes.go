@@ -1,20 +1,20 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/actors/framework/marathon/effects"
 	"github.com/troupe-project/troupe/cmd/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
+	"github.com/troupe-project/troupe/messages/consequence"
 )
 
 // noteVolumes adds the persistent volumes without a name to the removals of apps and pods, which delete them.
@@ -26,71 +26,55 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 		}
 		if c.Volumes, err = apps.OwnVolumes(ctx, p.marathon, c.ID, c.Kind == pod); err != nil {
 			return err
+		} else if c.Volumes != nil {
+			c.Consequences = append(c.Consequences, effects.Deletion(c.ID, strings.Join(c.Volumes, ", ")))
 		}
 	}
 	return nil
 }
 
-func describeDeletion(volumes []string) string {
-	return "deletes its volumes and their data: " + strings.Join(volumes, ", ")
-}
-
-// describeVolumes adds the warnings among the effects of a change to it, and returns the other effects as notes.
+// describeVolumes adds the warnings and consequences among the effects of a change to it, and returns the other effects as notes.
 func (p planner) describeVolumes(c *change, service apps.PlannedService) (notes []string) {
-	effects := make([]compose.VolumeEffect, len(service.Volumes))
+	planned := make([]compose.VolumeEffect, len(service.Volumes))
 	for i, effect := range service.Volumes {
-		effects[i] = compose.VolumeEffect(effect)
+		planned[i] = compose.VolumeEffect(effect)
 	}
 	if p.project != nil {
-		effects = p.project.AdjustEffects(c.ID, c.definition.fields, effects)
+		planned = p.project.AdjustEffects(c.ID, planned)
 	}
-	for _, effect := range effects {
+	for _, effect := range planned {
 		if effect.Empty {
 			c.empty = append(c.empty, effect.Name)
 		}
 		if effect.Warning {
-			c.Warnings = append(c.Warnings, effect.Text)
+			c.warn(effect.Kind, effect.Name, effect.Text)
 		} else {
 			notes = append(notes, effect.Text)
 		}
 	}
 	for _, effect := range service.Warnings {
 		if !effect.Empty || slices.Contains(c.empty, effect.Name) {
-			c.Warnings = append(c.Warnings, effect.Text)
+			c.warn(effect.Kind, effect.Name, effect.Text)
 		}
 	}
 	return notes
 }
 
-// confirmVolumes asks on a terminal before changes endanger data, and otherwise prints warnings. It reads the volumes of
-// removed apps again, because a saved plan can be old.
-func (p planner) confirmVolumes(ctx context.Context, errorOutput io.Writer, changes []change, yes bool) error {
-	question := ""
-	asks := !yes && terminal.IsAttended()
+// warn adds a warning, which is also a consequence if it has a kind. The default subject is the object of the change.
+func (c *change) warn(kind, subject, text string) {
+	if c.Warnings = append(c.Warnings, text); kind != "" {
+		c.Consequences = append(c.Consequences, consequence.New(kind, cmp.Or(subject, c.ID), "%s %s %s", c.Kind, c.ID, text))
+	}
+}
+
+// requireConsent returns an error unless the user accepts the consequences of all changes. Marathon checks those of apps again, but only
+// after the command has changed what the apps need.
+func (p planner) requireConsent(changes []change) error {
+	var all []*consequence.Consequence
 	for _, c := range changes {
-		for _, warning := range c.Warnings {
-			if line := c.title() + " " + cli.Printable(warning) + "\n"; asks {
-				question += line
-			} else {
-				fmt.Fprint(errorOutput, "warning: "+line)
-			}
-		}
+		all = append(all, c.Consequences...)
 	}
-	if !asks {
-		return nil
-	}
-	if err := p.noteVolumes(ctx, changes); err != nil {
-		return err
-	}
-	for _, c := range changes {
-		if len(c.Volumes) > 0 {
-			question += "Removing " + c.title() + " " + cli.Printable(describeDeletion(c.Volumes)) + "\n"
-		}
-	}
-	if question == "" {
-		return nil
-	}
-	return terminal.Confirm(question + "Continue?")
+	return p.marathon.Consent.Require(all)
 }
 
 // addedVolumes returns the named volumes to which an app can write only after a change, in the form of document.WrittenVolumes.
@@ -107,19 +91,18 @@ func leftVolumes(one definition, before object) []string {
 	return sortedKeys(addedVolumes(definition{id: one.id, fields: before}, one.fields))
 }
 
-// jobVolumeWarnings names the volumes to which a job can write only before a change, or no longer at the same path.
-func jobVolumeWarnings(before, after object) (warnings []string) {
+// addJobVolumeEffects names the volumes to which a job can write only before a change, or no longer at the same path.
+func (c *change) addJobVolumeEffects(before, after object) {
 	for _, name := range leftVolumes(definition{id: "/job", fields: after}, before) { // With this ID, the names stay as they are written.
-		warnings = append(warnings, "no longer writes to the volume "+strings.TrimPrefix(name, "/"))
+		c.warn(consequence.LeaveData, "", "no longer writes to the volume "+strings.TrimPrefix(name, "/"))
 	}
 	written := document.WrittenVolumes("/job", before)
 	for _, name := range sortedKeys(document.WrittenVolumes("/job", after)) {
-		if _, wrote := written[name]; wrote && document.MountPath("/job", before, name) != document.MountPath("/job", after, name) {
-			warnings = append(warnings, fmt.Sprintf("gets the volume %s at %s instead of %s",
-				strings.TrimPrefix(name, "/"), document.MountPath("/job", after, name), document.MountPath("/job", before, name)))
+		from, to := document.MountPath("/job", before, name), document.MountPath("/job", after, name)
+		if _, wrote := written[name]; wrote && from != to {
+			c.warn(consequence.LeaveData, "", fmt.Sprintf("gets the volume %s at %s instead of %s", strings.TrimPrefix(name, "/"), to, from))
 		}
 	}
-	return warnings
 }
 
 // warnOfJobWriters adds a warning to each job that starts to write to a volume that an app uses without sharing it. There is no warning if
@@ -152,9 +135,9 @@ func warnOfJobWriters(changes []change, declared []definition, stored map[string
 				case slices.ContainsFunc(unlisted, func(other change) bool { return other.ID == id && other.Action == remove }):
 					c.writers = append(c.writers, id)
 				case lacksCommand(after):
-					c.Warnings = append(c.Warnings, "has no command, and writes to the volume "+name+" at the same time as "+id+"; a second copy of a database destroys its data")
+					c.warn(consequence.SecondWriter, name, "has no command, and writes to the volume "+name+" at the same time as "+id+"; a second copy of a database destroys its data")
 				case !isDeclared[id]:
-					c.Warnings = append(c.Warnings, "writes to the volume "+name+" at the same time as "+id)
+					c.warn(consequence.SecondWriter, name, "writes to the volume "+name+" at the same time as "+id)
 				}
 			}
 		}

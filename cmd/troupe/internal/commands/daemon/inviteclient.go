@@ -114,7 +114,8 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	}
 	outcome, err := master.InviteClient(ctx, *f.Name, f.kind(), secret)
 	if err != nil && credential != nil {
-		err = errors.Join(err, grantapi.RevokeToken(ctx, leader, *f.Name))
+		_, other := grantapi.RevokeToken(ctx, leader, *f.Name)
+		err = errors.Join(err, other)
 	}
 	if err != nil {
 		return nil, err

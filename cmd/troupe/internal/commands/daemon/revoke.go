@@ -130,7 +130,7 @@ func revokeTokens(ctx context.Context, hosts []*local.JoinedHost) (revoked bool,
 		case tokens[at].Created > host.Joined:
 			kept = append(kept, host.Name)
 		default:
-			if err := grantapi.RevokeToken(ctx, leader, host.Name); err != nil {
+			if _, err := grantapi.RevokeToken(ctx, leader, host.Name); err != nil {
 				return revoked, kept, err
 			}
 			revoked = true

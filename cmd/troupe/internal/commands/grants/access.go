@@ -127,16 +127,11 @@ func newGrantCommand() *cobra.Command {
 		if err := cmp.Or(err, grantapi.CheckGrant(args[0], args[2]), grantapi.CheckUser(command, *user)); err != nil {
 			return cli.UsageError{Err: err}
 		}
-		warning, err := grantapi.Change(command.Context(), leader, []access.Grant{grant}, false)
+		report, err := grantapi.Change(command.Context(), leader, []access.Grant{grant}, false)
 		if err != nil {
 			return err
 		}
-		all, _ := grantapi.List(command.Context(), leader) // The change has succeeded, and can have ended the caller's permission for this.
-		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s%s%s\n", grant.Principal, level, grant.Group, asUser(grant), higherGrants(all, grant))
-		if warning != "" {
-			fmt.Fprintln(command.ErrOrStderr(), "warning: "+warning)
-		}
-		return err
+		return printReport(command, fmt.Sprintf("%s is now %s of %s%s", grant.Principal, level, grant.Group, asUser(grant)), report)
 	})
 	return command
 }
@@ -158,33 +153,28 @@ func newRevokeCommand() *cobra.Command {
 			return err
 		}
 		exists := slices.ContainsFunc(all, func(grant access.Grant) bool { return grant.Principal == principal && grant.Group == group })
-		remaining := higherGrants(all, access.Grant{Principal: principal, Group: group})
+		revoked, credential := access.Grant{Principal: principal, Group: group}, ""
 		if _, domain, _ := strings.Cut(principal, "@"); strings.HasSuffix(domain, ".troupe") {
-			remaining += "; `troupe revoke " + strings.TrimSuffix(domain, ".troupe") + "` ends its credential"
+			credential = "; `troupe revoke " + strings.TrimSuffix(domain, ".troupe") + "` ends its credential"
 		}
 		if !exists { // A misspelled name must not look like a success.
-			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, remaining))
+			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s%s; see `troupe access list`", principal, group, access.HigherGrants(all, revoked), credential))
 		}
-		if _, err := grantapi.Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
+		report, err := grantapi.Change(command.Context(), leader, []access.Grant{revoked}, false)
+		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(command.OutOrStdout(), "revoked the grant of %s for %s%s\n", principal, group, remaining)
-		grantapi.WarnOfCreatedTokens(command.Context(), leader, command.ErrOrStderr(), principal)
-		return err
+		report.Remaining += credential
+		return printReport(command, "revoked the grant of "+principal+" for "+group, report)
 	})
 	return command
 }
 
-// higherGrants describes the other grants that give a principal more than a changed one, in its group or in a subgroup.
-func higherGrants(all []access.Grant, changed access.Grant) (text string) {
-	for _, grant := range all {
-		switch {
-		case grant.Principal != changed.Principal || grant.Group == changed.Group || grant.Level <= changed.Level:
-		case appid.Inside(changed.Group, grant.Group):
-			text += fmt.Sprintf("; it remains %s through its grant for %s", grant.Level, grant.Group)
-		case appid.Inside(grant.Group, changed.Group):
-			text += fmt.Sprintf("; it remains %s of %s", grant.Level, grant.Group)
-		}
+// printReport prints that a change was made, with the master's remarks.
+func printReport(command *cobra.Command, done string, report access.ChangeReport) error {
+	_, err := fmt.Fprintln(command.OutOrStdout(), done+cli.Printable(report.Remaining))
+	if report.Warning != "" {
+		fmt.Fprintln(command.ErrOrStderr(), "warning: "+cli.Printable(report.Warning))
 	}
-	return text
+	return err
 }

@@ -110,12 +110,11 @@ func newTokenRevokeCommand() *cobra.Command {
 		if name == "" || strings.ContainsAny(name, "/?") {
 			return cli.UsageError{Err: fmt.Errorf("invalid name %q; see `troupe token list`", name)}
 		}
-		if err := grantapi.RevokeToken(command.Context(), leader, name); err != nil {
+		report, err := grantapi.RevokeToken(command.Context(), leader, name)
+		if err != nil {
 			return err
 		}
-		_, err := fmt.Fprintln(command.OutOrStdout(), "revoked token:"+name)
-		grantapi.WarnOfCreatedTokens(command.Context(), leader, command.ErrOrStderr(), "token:"+name)
-		return err
+		return printReport(command, "revoked token:"+name, report)
 	})
 	return command
 }

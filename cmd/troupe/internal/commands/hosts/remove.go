@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -33,22 +36,23 @@ data requires --host_paths_copied.
 It moves the volumes and instances, hands over the master, revokes the host, and uninstalls Troupe. An app with a volume pauses during the
 end of its move. The cluster keeps three masters if it still has three hosts, and otherwise one.
 
-With --lost, the command removes a host that is permanently down. Its volumes are left behind. If the host returns, it stops
-its tasks when it reaches a master, and keeps their files.`,
+With --lost, the command removes a host that is permanently down. Its volumes are left behind, which a script must accept
+with --accept. If the host returns, it stops its tasks when it reaches a master, and keeps their files.`,
 		Example: "  troupe host remove host1",
 		Args:    cli.Arguments(1, 1, "a name from `troupe host list`, or an SSH destination"),
 	}
 	set := flags.On(command.Flags())
 	lost := set.Bool("lost", false, "remove a host that is permanently down, without connecting to it")
 	deleteData := set.Bool("delete_data", false, "also delete the files of volumes, sandboxes and backups on the host")
-	yes := set.BoolP("yes", "y", false, "don't ask before data or domains are left behind")
+	yes := set.BoolP("yes", "y", false, "don't ask before domains are left behind, or before --delete_data erases files")
+	user := consent.Define(set)
 	copied := set.Bool("host_paths_copied", false, "confirm that you have copied the data that apps and jobs write to paths of the host")
 	atCluster(command, others, func(ctx context.Context, c *cluster, args []string) error {
 		if *lost && *deleteData {
 			return cli.UsageError{Err: errors.New("--lost and --delete_data can't be used together")}
 		}
 		defer target.Announce(c.notes)()
-		r := &removal{cluster: c, lost: *lost, deleteData: *deleteData, mayLeavePaths: *copied || !*yes && terminal.IsAttended()}
+		r := &removal{cluster: c, user: user, lost: *lost, deleteData: *deleteData, mayLeavePaths: *copied || !*yes && terminal.IsAttended()}
 		if err := r.findHost(ctx, args[0]); err != nil {
 			return err
 		}
@@ -60,7 +64,10 @@ its tasks when it reaches a master, and keeps their files.`,
 		if err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
-		if leavesSomething && !*yes {
+		if err := r.user.Require(r.onlyHere); err != nil {
+			return err
+		}
+		if leavesSomething && !*yes && r.onlyHere == nil {
 			if err := terminal.Confirm("Remove " + r.leaving.String() + " anyway?"); err != nil {
 				return err
 			}
@@ -76,6 +83,10 @@ type removal struct {
 	lost, deleteData bool
 	// mayLeavePaths is set if the user has confirmed that data in paths of the host stays behind, or will be asked.
 	mayLeavePaths bool
+	user          *consent.Consent
+	// onlyHere are the consequences of leaving a lost host, and writtenPaths the paths of hosts that apps or jobs write to.
+	onlyHere     []*consequence.Consequence
+	writtenPaths []string
 
 	servers
 	// leaving has neither an agent nor a master if an earlier call has removed them.
@@ -175,7 +186,11 @@ func (r *removal) evacuate(ctx context.Context) error {
 	if r.lost || r.leaving.agentID == "" {
 		return nil
 	}
-	if err := r.moveVolumes(ctx, "--yes"); err != nil {
+	var accepted []string // The check has required the user's confirmation for those with data.
+	for _, at := range r.writtenPaths {
+		accepted = append(accepted, "--accept="+consequence.LeaveData+":"+path.Clean(at))
+	}
+	if err := r.moveVolumes(ctx, accepted...); err != nil {
 		return err
 	}
 	if err := r.awaitSwitches(ctx); err != nil {

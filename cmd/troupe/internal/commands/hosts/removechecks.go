@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -65,13 +66,13 @@ func (r *removal) check(ctx context.Context) (leavesSomething bool, err error) {
 	return err == nil && r.warn(append(warnings, paths...)), err
 }
 
-// dataWarnings names the volumes that the removal leaves behind or erases, and the writers that it can't stop.
+// dataWarnings names the volumes that the removal erases, and the writers that it can't stop. It sets r.onlyHere.
 func (r *removal) dataWarnings(hosted []volumes.Hosted) (warnings []string) {
 	h := r.leaving
 	for _, volume := range hosted {
 		switch {
 		case r.lost && volume.IsOnlyCopy():
-			warnings = append(warnings, fmt.Sprintf("the volume %v is left behind on %s; `troupe why` shows how its app can continue", volume, h))
+			r.onlyHere = append(r.onlyHere, volume.LeftOn(h.String()))
 		case r.deleteData && volume.IsOnlyCopy():
 			warnings = append(warnings, fmt.Sprintf("--delete_data erases the former copy of %s on %s after its move", volume.Name, h))
 		case r.deleteData:
@@ -137,15 +138,15 @@ func (r *removal) deleteFormerCopies(ctx context.Context) error {
 	}
 	for _, volume := range where(hosted, func(v volumes.Hosted) bool { return !v.IsOnlyCopy() }) {
 		r.report("%s: deleting the volume %v", r.leaving, volume)
-		if _, err := marathon.DeleteVolume(ctx, volume.Name); err != nil && !cli.IsNotFound(err) {
+		if _, err := marathon.DeleteVolume(consent.Deleting(ctx, volume.Name), volume.Name); err != nil && !cli.IsNotFound(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// moveVolumes runs `troupe volume move` for all volumes of the host, with --check or --yes as the flag. Marathon chooses the new hosts.
-func (r *removal) moveVolumes(ctx context.Context, flag string) error {
+// moveVolumes runs `troupe volume move` for all volumes of the host. Marathon chooses the new hosts.
+func (r *removal) moveVolumes(ctx context.Context, flags ...string) error {
 	left, err := r.onlyCopies(ctx)
 	if err != nil || len(left) == 0 {
 		return err
@@ -154,7 +155,7 @@ func (r *removal) moveVolumes(ctx context.Context, flag string) error {
 		return cli.Refused(fmt.Errorf("only the current copies of named volumes can move, but %s also has %s; save the data that you need, and delete these volumes",
 			r.leaving, names(fixed)))
 	}
-	line := []string{"volume", "move", flag}
+	line := append([]string{"volume", "move"}, flags...)
 	for _, volume := range left {
 		line = append(line, volume.Name)
 	}
@@ -278,7 +279,7 @@ printf '%s\n' "$paths" | while IFS= read -r path; do
 	if [ -f "$path" ] || [ -d "$path" -a -n "$(ls -A "$path" 2> /dev/null | head -n 1)" ]; then printf '%s\n' "$path"; fi
 done`
 
-// pathWarnings names the paths of the leaving host that apps or jobs write to, and that have data.
+// pathWarnings names the paths of the leaving host that apps or jobs write to, and that have data. It sets r.writtenPaths.
 func (r *removal) pathWarnings(ctx context.Context, defined []marathonapi.App) (warnings []string, err error) {
 	scheduled, err := jobs.All(ctx, r.chronos)
 	if err != nil {
@@ -301,10 +302,11 @@ func (r *removal) pathWarnings(ctx context.Context, defined []marathonapi.App) (
 			note("the job "+job.GetName(), mount.GetHostPath(), fmt.Sprint(mount.GetMode()))
 		}
 	}
-	if slices.Sort(paths); len(paths) == 0 {
+	slices.Sort(paths)
+	if r.writtenPaths = slices.Compact(paths); len(paths) == 0 {
 		return nil, nil
 	}
-	output, err := r.leaving.machine.Run(ctx, listPathsWithData, remote.Values{"paths": strings.Join(slices.Compact(paths), "\n")})
+	output, err := r.leaving.machine.Run(ctx, listPathsWithData, remote.Values{"paths": strings.Join(r.writtenPaths, "\n")})
 	for path := range strings.Lines(output) {
 		path = strings.TrimSuffix(path, "\n")
 		warnings = append(warnings, fmt.Sprintf("the data in %s on %s doesn't move, and %s writes there; copy it if you need it", path, r.leaving, strings.Join(writers[path], ", ")))

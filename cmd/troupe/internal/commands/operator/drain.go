@@ -18,7 +18,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
+	"github.com/troupe-project/troupe/messages/consequence"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -37,8 +38,8 @@ minutes without progress it fails: the agent stays deactivated, and the exit sta
 With --move, Marathon first replaces the instances of its apps on other agents, within the limits of each upgradeStrategy, and one-off
 commands and releases can finish. If an instance can't move, it keeps running, the agent stays deactivated, and the exit status is 6.
 
-With --mark_gone, the agents are removed with their persistent volumes, whose files stay on the hosts. The command lists these volumes first,
-and asks on a terminal if one is the only copy. The service troupe-agent then stays stopped until "sudo troupe join --again" on its host.
+With --mark_gone, the agents are removed with their persistent volumes, whose files stay on the hosts. If one is the only copy, a terminal
+asks, and a script needs --accept. The service troupe-agent then stays stopped until "sudo troupe join --again" on its host.
 Disconnected and unreachable agents are removed at once, and their tasks count as lost. If their host returns, it gets a new agent ID.`,
 		Args: cli.Arguments(1, cli.Any, "ids or hostnames of agents"),
 	}
@@ -46,7 +47,8 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 	grace := set.Duration("grace", 0, "maximum grace period for tasks (default: that of each task)")
 	set.Lookup("grace").DefValue = "" // The help describes the default.
 	gone := set.Bool("mark_gone", false, "permanently remove the agents from the cluster when they are drained")
-	yes := set.BoolP("yes", "y", false, "with --mark_gone, don't ask before the only copy of a volume is left behind")
+	user := consent.Define(set)
+	set.BoolP("yes", "y", false, "has no effect; leaving the only copy of a volume behind needs --accept")
 	detach := set.Bool("detach", false, "don't wait until the agents are drained")
 	all := set.Bool("all", false, "apply a hostname to all agents of that host")
 	move := set.Bool("move", false, "replace the instances of apps on other agents before they stop")
@@ -70,8 +72,8 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 		if err := checkUnambiguous(chosen, hostnames.Listed(ctx, leader, args...)); err != nil && !*all {
 			return err
 		}
-		if *gone && listLeftVolumes(ctx, command.ErrOrStderr(), leader, marathon.In(cluster), chosen) && !*yes {
-			if err := terminal.Confirm("Remove " + hosts(chosen) + " anyway?"); err != nil {
+		if *gone {
+			if err := user.Require(leftVolumes(ctx, command.ErrOrStderr(), leader, marathon.In(cluster), chosen)); err != nil {
 				return err
 			}
 		}
@@ -90,7 +92,7 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 			if absent[agentID(a)] {
 				err = leader.Call(ctx, markGone(a), nil)
 			} else {
-				err = startDrain(ctx, leader, drain, *ignoreLimits)
+				err = user.Do(ctx, func(ctx context.Context) error { return startDrain(ctx, leader, drain, *ignoreLimits) })
 			}
 			if err != nil {
 				return err
@@ -146,22 +148,24 @@ func chooseListed(ctx context.Context, leader cli.Endpoint, words []string) ([]l
 	}, hostnames.Listed(ctx, leader, words...))
 }
 
-// listLeftVolumes prints the persistent volumes on agents that are to be marked as gone. It reports whether a volume may be the only copy
-// of its data.
-func listLeftVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Marathons, agents []*agent) (losesData bool) {
+// leftVolumes returns the consequences of marking agents as gone, and warns of the other volumes on them. Marathon also knows the volumes
+// on unreachable agents, which the master may not.
+func leftVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Marathons, agents []*agent) (all []*consequence.Consequence) {
 	known, err := volumes.ByAgent(ctx, marathon, leader)
 	for _, a := range agents {
-		host, left := hosts([]*agent{a}), volumes.WithOthers(known[agentID(a)], a.GetTotalResources())
+		host := hosts([]*agent{a})
 		if err != nil && a.Active == nil { // The master knows only the resources of registered agents.
 			fmt.Fprintf(out, "warning: failed to list the volumes on %s: %v\n", host, err)
-			losesData = true
 		}
-		for _, volume := range left {
-			fmt.Fprintf(out, "warning: left behind on %s: volume %v\n", host, volume)
-			losesData = losesData || volume.IsOnlyCopy()
+		for _, volume := range volumes.WithOthers(known[agentID(a)], a.GetTotalResources()) {
+			if volume.IsOnlyCopy() {
+				all = append(all, volume.LeftOn(host))
+			} else {
+				fmt.Fprintf(out, "warning: left behind on %s: volume %v\n", host, volume)
+			}
 		}
 	}
-	return losesData
+	return all
 }
 
 func markGone(a *agent) *masterv1.Call {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/explain"
@@ -16,11 +17,13 @@ import (
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
-// startDrain begins a drain with the call of Mesos. That call can't ignore the limits of sets, so ignoreLimits uses an endpoint of Troupe.
+// startDrain begins a drain with the call of Mesos. That call can't ignore the limits of sets, and checks no consequences, so such
+// drains use an endpoint of Troupe.
 func startDrain(ctx context.Context, leader cli.Endpoint, drain *masterv1.Call_DrainAgent, ignoreLimits bool) error {
-	if ignoreLimits {
-		err := leader.Exchange(ctx, http.MethodPost, "/drain?ignore_disruption_limit=true", bytes.NewReader(codec.AppendJSON(nil, drain)), nil)
-		if rest.StatusOf(err) != http.StatusNotFound { // Masters of Mesos have no limits.
+	if ignoreLimits || drain.GetMarkGone() {
+		path := "/drain?ignore_disruption_limit=" + strconv.FormatBool(ignoreLimits)
+		err := leader.Exchange(ctx, http.MethodPost, path, bytes.NewReader(codec.AppendJSON(nil, drain)), nil)
+		if rest.StatusOf(err) != http.StatusNotFound { // Masters of Mesos don't have it.
 			return err
 		}
 	}

@@ -51,7 +51,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 			return err
 		}
 		scheduled, _ := jobsByVolume(ctx, c) // Without the jobs, their warnings are omitted.
-		warnOfHostPaths(ctx, c, command.ErrOrStderr(), scheduled, volume)
+		printWarnings(command.ErrOrStderr(), otherHostPaths(ctx, c, scheduled, volume))
 		response, err := c.Transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
 		if err != nil {
 			return cli.ForScripts(err)

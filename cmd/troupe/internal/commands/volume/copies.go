@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 )
 
@@ -126,7 +127,7 @@ func pruneVolumes(ctx context.Context, c volumes.Client, out io.Writer, yes bool
 			failure = errors.New(cli.Printable(v.ID + " is kept, because it has changed"))
 		}
 		if failure == nil {
-			failure = destroyVolume(ctx, c, out, now)
+			failure = destroyVolume(consent.Deleting(ctx, now.ID), c, out, now)
 		}
 		err = errors.Join(err, failure)
 	}

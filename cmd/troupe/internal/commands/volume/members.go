@@ -8,13 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
-	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -40,22 +38,14 @@ func (b beforeRestore) memberVolumes(name string) (names []string) {
 	return nil
 }
 
-// restoreMember restores volumes of a member while the other members run, and switches to all of them at once. It asks the user if Marathon
-// requires a confirmation.
-func restoreMember(ctx context.Context, c volumes.Client, names []string, settings marathonapi.VolumeSettings, archive io.Reader,
-	yes bool) ([]marathonapi.Volume, error) {
-	settings.Confirmed = yes
-	found, err := restoreOnline(ctx, c, names, settings, archive)
-	if rest.CodeOf(err) != calls.CodeUnconfirmed {
-		return found, err
-	}
-	if !terminal.IsAttended() {
-		return found, fmt.Errorf("%w, or confirm with --yes", err)
-	}
-	if err := terminal.Confirm(cli.Printable(err.Error()) + ".\nReplace the member anyway?"); err != nil {
-		return found, err
-	}
-	return restoreMember(ctx, c, names, settings, archive, true)
+// restoreMember restores volumes of a member while the other members run, and switches to all of them at once.
+func restoreMember(ctx context.Context, c volumes.Client, user *consent.Consent, names []string, settings marathonapi.VolumeSettings,
+	archive io.Reader) (found []marathonapi.Volume, err error) {
+	err = user.Do(ctx, func(ctx context.Context) error {
+		found, err = restoreOnline(ctx, c, names, settings, archive)
+		return err
+	})
+	return found, err
 }
 
 // restoreOnline replaces volumes that can be in use. Marathon stops their instances for the switch.

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
@@ -180,17 +181,23 @@ func warnOfOtherVolumes(ctx context.Context, c volumes.Client, warnings io.Write
 	}
 }
 
-// warnOfHostPaths names each path of the host to which an app or a job of the volumes writes, because archives and moves leave it out.
-// The volume that keeps a Compose service on its host even has no files at all. The result reports whether there is such a path.
-func warnOfHostPaths(ctx context.Context, c volumes.Client, warnings io.Writer, scheduled map[string][]*chronos.JobStatus,
-	found ...marathonapi.Volume) bool {
+func printWarnings(out io.Writer, all []*consequence.Consequence) {
+	for _, c := range all {
+		fmt.Fprintln(out, "warning: "+cli.Printable(c.Text))
+	}
+}
+
+// otherHostPaths names each path of the host to which an app or a job of the volumes writes, because archives and moves leave it out.
+// The volume that keeps a Compose service on its host even has no files at all.
+func otherHostPaths(ctx context.Context, c volumes.Client, scheduled map[string][]*chronos.JobStatus,
+	found ...marathonapi.Volume) (left []*consequence.Consequence) {
 	warned := map[[2]string]bool{}
 	for _, volume := range found {
 		warn := func(writer, hostPath, mode string) {
 			if source := namedvolume.WrittenHostPath(hostPath, mode); path.IsAbs(source) && !warned[[2]string{writer, source}] {
 				warned[[2]string{writer, source}] = true
-				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s also writes to %s on its host; these files are not in %s, "+
-					"so save or move them yourself", writer, source, volume.Name)))
+				left = append(left, consequence.New(consequence.LeaveData, source, "%s also writes to %s on its host; these files are not in %s, "+
+					"so save or move them yourself", writer, source, volume.Name))
 			}
 		}
 		for _, id := range volume.Apps {
@@ -205,7 +212,7 @@ func warnOfHostPaths(ctx context.Context, c volumes.Client, warnings io.Writer, 
 			}
 		}
 	}
-	return len(warned) > 0
+	return left
 }
 
 // jobsByVolume is jobs.ByVolume for warnings, which must not delay a command for long.

@@ -18,7 +18,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -37,10 +39,10 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 		Args: cli.Arguments(1, cli.Any, "a volume name"),
 	}
 	set := flags.On(command.Flags())
-	c := defineClient(set)
+	c, user := defineClient(set), consent.Define(set)
 	host := command.Flags().String("host", "", "new host, or the ID of its agent (default: another one with room for the volumes and their apps)")
 	check := set.Bool("check", false, "only check that all volumes can move, and print their new hosts")
-	yes := command.Flags().BoolP("yes", "y", false, "don't ask before an app or a job leaves files on its host")
+	command.Flags().BoolP("yes", "y", false, "has no effect; a move that leaves files on the host needs --accept")
 	detach := set.Bool("detach", false, "don't wait for the move")
 	timeout := set.Duration("timeout", 10*time.Minute, "how long to wait for the apps without progress after the move; 0: no limit")
 	command.ValidArgsFunction = c.Complete
@@ -54,10 +56,10 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		if warnOfMoves(ctx, c, warnings, volumes) && !*check && !*yes {
-			if err := terminal.Confirm("Move without these files?"); err != nil {
-				return err
-			}
+		if left := warnOfMoves(ctx, c, warnings, volumes); *check {
+			printWarnings(warnings, left)
+		} else if err := user.Require(left); err != nil {
+			return err
 		}
 		c.NoteLostAddresses(ctx, warnings, leavingApps(volumes))
 		var before beforeRestore
@@ -66,7 +68,10 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 				return cli.ForScripts(err)
 			}
 			before.isMove = true
-			if volumes, err = c.MoveVolumes(ctx, names, *host, false); err != nil {
+			if err := user.Do(ctx, func(ctx context.Context) error {
+				volumes, err = c.MoveVolumes(ctx, names, *host, false)
+				return err
+			}); err != nil {
 				return cli.ForScripts(err)
 			}
 		}
@@ -110,8 +115,9 @@ func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
 	return moves
 }
 
-// warnOfMoves names the runs that planned moves interrupt, and the paths of the host that stay behind. It reports whether there are such paths.
-func warnOfMoves(ctx context.Context, c volumes.Client, warnings io.Writer, planned []marathonapi.Volume) bool {
+// warnOfMoves names the runs that planned moves interrupt. It returns the paths of the host that stay behind, also those of jobs,
+// which Marathon doesn't know.
+func warnOfMoves(ctx context.Context, c volumes.Client, warnings io.Writer, planned []marathonapi.Volume) []*consequence.Consequence {
 	moving := slices.DeleteFunc(slices.Clone(planned), func(v marathonapi.Volume) bool { return !isPlanned(v) })
 	scheduled, err := jobsByVolume(ctx, c)
 	if err != nil {
@@ -126,7 +132,7 @@ func warnOfMoves(ctx context.Context, c volumes.Client, warnings io.Writer, plan
 			}
 		}
 	}
-	return warnOfHostPaths(ctx, c, warnings, scheduled, moving...)
+	return otherHostPaths(ctx, c, scheduled, moving...)
 }
 
 // followMoves waits until all moves have ended. It then waits for the apps of the volumes that have moved.

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -29,8 +30,8 @@ The apps use the new generation once it is complete. The former one is kept as N
 to it. While a task runs on the volume, the restore of an archive is refused. With --snapshot, the apps run until the
 new generation is complete, and are then restarted.
 
-NAME can be a member of a replicated database. --empty then replaces all its volumes, and needs a healthy majority of the others or a
-confirmation. An archive or snapshot needs --whole_set, which stops all members, restores one, and empties the volumes of the others.
+NAME can be a member of a replicated database. --empty then replaces all its volumes, and needs a healthy majority of the others or
+--accept. An archive or snapshot needs --whole_set, which stops all members, restores one, and empties the volumes of the others.
 With --snapshot, that is the member with the newest snapshot at which it was healthy.
 
 The command waits for the apps. If one fails, it exits with status 6, and prints the commands that undo the restore.`,
@@ -41,14 +42,14 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		Args: cli.Arguments(1, 2, "a volume name"),
 	}
 	set := flags.On(command.Flags())
-	c := defineClient(set)
+	c, user := defineClient(set), consent.Define(set)
 	read := defineSettings(set, c, "its present host, if that is available", "its present size")
 	var o snapshotOptions
 	command.Flags().StringVar(&o.choice, "snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
 	command.Flags().BoolVar(&o.together, "together", false, "with --snapshot, also return the other volumes of its apps to that moment, except live ones")
 	command.Flags().BoolVar(&o.alone, "alone", false, "with --snapshot, leave the other volumes of its apps as they are")
 	command.Flags().BoolVar(&o.discard, "discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
-	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, a doubtful snapshot or host, or --empty for a member without a healthy majority")
+	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, or a doubtful snapshot or host")
 	wholeSet := command.Flags().Bool("whole_set", false, "stop all members of the volume's app, restore this one, and empty the others")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	detach := set.Bool("detach", false, "don't wait until the apps of the volume run again")
@@ -108,9 +109,9 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		case o.choice != "":
 			volumes, err = restoreChosen(ctx, c, out, name, settings, o, restoreplan.Define(before.apps))
 		case len(ofMember) > 0 && *empty:
-			volumes, err = restoreMember(ctx, c, ofMember, settings, nil, o.yes)
+			volumes, err = restoreMember(ctx, c, user, ofMember, settings, nil)
 		case len(ofMember) > 0:
-			volumes, err = restoreMember(ctx, c, []string{name}, settings, archive, o.yes)
+			volumes, err = restoreMember(ctx, c, user, []string{name}, settings, archive)
 		default:
 			volumes[0], err = c.RestoreVolume(ctx, args[0], settings, archive)
 		}
@@ -126,7 +127,7 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 			if settings.Host != "" && !volume.IsOfOtherMember(volumes[0]) {
 				warnOfPlacement(ctx, c, command.ErrOrStderr(), volume)
 			}
-			warnOfHostPaths(ctx, c, command.ErrOrStderr(), scheduled, volume)
+			printWarnings(command.ErrOrStderr(), otherHostPaths(ctx, c, scheduled, volume))
 			if err := printKept(ctx, c, out, volume.Name); err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@
 package volume
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 )
 
 func defineClient(set *flags.Set) volumes.Client {
@@ -118,32 +117,31 @@ func newDeleteCommand() *cobra.Command {
 		Use:   "delete NAME[@GENERATION]",
 		Short: "Delete a named volume and its data",
 		Long: `Delete one generation of a named volume and its data. This is refused while a task uses it, or apps or jobs name it. On a
-terminal, the command asks for confirmation.`,
+terminal, the command asks for confirmation. Scripts need --yes.`,
 		Args: cli.Arguments(1, 1, "a volume name"),
 	}
 	set := flags.On(command.Flags())
-	c, yes := defineClient(set), cli.DefineYesForVolumes(command)
+	c, user, yes := defineClient(set), consent.Define(set), cli.DefineYesForVolumes(command)
 	command.ValidArgsFunction = c.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		return cli.ForScripts(deleteVolume(command.Context(), c, command.OutOrStdout(), command.ErrOrStderr(), args[0], *yes))
+		return cli.ForScripts(deleteVolume(command, c, user, args[0], *yes))
 	}
 	return command
 }
 
-func deleteVolume(ctx context.Context, c volumes.Client, out, errorOutput io.Writer, id string, yes bool) error {
+func deleteVolume(command *cobra.Command, c volumes.Client, user *consent.Consent, id string, yes bool) error {
+	ctx, out := command.Context(), command.OutOrStdout()
 	volume, err := c.Volume(ctx, id)
 	if err != nil {
 		return err
 	}
 	if volume.State == "ready" && len(volume.Apps) == 0 && volume.Problem != "" { // An app may need it later.
-		fmt.Fprintln(errorOutput, cli.Printable("warning: "+volume.Problem))
+		fmt.Fprintln(command.ErrOrStderr(), cli.Printable("warning: "+volume.Problem))
 	}
-	if len(volume.Apps) == 0 && !yes { // Otherwise Marathon refuses.
-		if err := terminal.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(target.Host(volume.Host), "its host")) + " and all its data?"); err != nil {
-			return err
-		}
+	if yes {
+		user.AcceptDeletion(volume.ID)
 	}
-	if err := destroyVolume(ctx, c, out, volume); err != nil {
+	if err := user.Do(ctx, func(ctx context.Context) error { return destroyVolume(ctx, c, out, volume) }); err != nil {
 		return err
 	}
 	return printKept(ctx, c, out, volume.Name)

@@ -28,7 +28,7 @@ func TestAdjustEffects(t *testing.T) {
 		{Name: "/shop/plain", Text: "is empty", Empty: true}:  "is empty",
 	} {
 		got := ""
-		for _, adjusted := range p.AdjustEffects("/shop/db", p.Apps[0].Fields, []VolumeEffect{effect}) {
+		for _, adjusted := range p.AdjustEffects("/shop/db", []VolumeEffect{effect}) {
 			if got = adjusted.Text; adjusted.Warning {
 				got = "! " + got
 			}

@@ -280,13 +280,6 @@ func anchorsOf(id string, fields object) (names []string) {
 	return names
 }
 
-// exchangesAnchor reports whether an app leaves this volume, which is an anchor, and has another one. placeAnchor then keeps or
-// reports its host.
-func (p *Project) exchangesAnchor(id string, fields object, volume string) bool {
-	next := anchorsOf(id, fields)
-	return len(next) > 0 && !slices.Contains(next, volume) && slices.Contains(anchorsOf(id, p.existing.Apps[id]), volume)
-}
-
 // pinnedHost returns the host that deploy.placement has named for an app or a job; empty if there is none.
 func pinnedHost(stored map[string]any) string {
 	for _, constraint := range listAt(stored, "constraints") {

@@ -1,7 +1,7 @@
 // Package consent lets the user of a command accept the consequences of a change. A terminal asks. A script must name them with
 // --accept, and otherwise exits with status 5.
 //
-//	user := consent.Define(command)
+//	user := consent.Define(set)
 //	err := user.Do(ctx, func(ctx context.Context) error { return client.Delete(ctx, id) })
 //
 // The servers find the consequences; see package consequence.
@@ -12,26 +12,26 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	"github.com/troupe-project/troupe/messages/consequence"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 // Consent contains what the user has accepted so far. The zero value has accepted nothing.
 type Consent struct {
 	keys []string
-	// isNamed reports whether --yes accepts a consequence; nil if it accepts none.
-	isNamed func(*consequence.Consequence) bool
+	// named is the app, group or volume whose deletion the user has confirmed; empty if there is none.
+	named string
 }
 
 // Define defines the flag --accept.
-func Define(command *cobra.Command) *Consent {
+func Define(set *flags.Set) *Consent {
 	c := &Consent{}
-	command.Flags().Var((*keysFlag)(c), "accept", "consequence to accept without asking, as KIND:SUBJECT; can be repeated")
+	set.FlagSet.Var((*keysFlag)(c), "accept", "consequence to accept without asking, as KIND:SUBJECT; can be repeated")
 	return c
 }
 
@@ -45,9 +45,18 @@ func (f *keysFlag) Set(key string) error {
 	return consequence.CheckKey(key)
 }
 
-// AcceptNamed accepts the consequences that the command line itself names, such as the deletion of the volume in its argument.
-// Commands call it for --yes, and after their own question.
-func (c *Consent) AcceptNamed(isNamed func(*consequence.Consequence) bool) { c.isNamed = isNamed }
+// AcceptDeletion accepts that the data of an app, a group or a volume is deleted. A command calls it for --yes, with the ID in its argument.
+func (c *Consent) AcceptDeletion(id string) { c.named = id }
+
+func (c *Consent) isNamed(one *consequence.Consequence) bool {
+	return c.named != "" && one.Kind == consequence.DeleteData && (one.Subject == c.named || appid.Inside(one.Subject, c.named))
+}
+
+// Deleting returns a context whose requests accept the deletion of a volume, for a command whose user has already confirmed it.
+func Deleting(ctx context.Context, volumeID string) context.Context {
+	deletion := &consequence.Consequence{Kind: consequence.DeleteData, Subject: volumeID}
+	return rest.Accepting(ctx, &consequence.Acceptance{Keys: []string{deletion.Key()}})
+}
 
 // Require returns an error unless the user accepts all consequences. A command with several steps calls it with those of its plan,
 // before the first step.
@@ -55,18 +64,18 @@ func (c *Consent) Require(all []*consequence.Consequence) error {
 	var missing []*consequence.Consequence
 	var lines strings.Builder
 	for _, one := range c.acceptance().Missing(all) {
-		if c.isNamed == nil || !c.isNamed(one) {
+		if !c.isNamed(one) {
 			missing = append(missing, one)
 			lines.WriteString("! " + cli.Printable(one.Text) + "\n")
 		}
 	}
 	if missing != nil && !terminal.IsAttended() {
-		var flags []string
+		var words []string
 		for _, key := range consequence.Keys(missing) {
-			flags = append(flags, "--accept="+cli.Printable(key))
+			words = append(words, "--accept="+cli.Printable(key))
 		}
 		return cli.ForScripts(cli.Refused(errors.New("nothing was changed, because the change has consequences:\n" + lines.String() +
-			"To accept them, repeat the command with " + text.ShellLine(flags...))))
+			"To accept them, repeat the command with " + text.ShellLine(words...))))
 	} else if missing != nil {
 		if err := terminal.Confirm(lines.String() + "Continue?"); err != nil {
 			return err
