@@ -84,12 +84,16 @@ func (c *shared) testPages(t *testing.T) {
 	if list := c.must(t, "ops", "access", "list"); strings.Contains(list, "support") || !strings.Contains(list, "token:nightly") {
 		t.Errorf("after the changes: %s", list)
 	}
+	b.press("Log out")
+
+	logIn("ops", "secret")
+	b.visit("#/access")
 	b.press("Grant access…")
 	b.fill("principal", "anne")
 	b.fill("group", "shop")
 	b.press("Grant")
 	b.awaitText("anne is now viewer of /shop.", "no credential for anne; check the spelling")
-	c.must(t, "ann", "token", "create", "hers", "viewer", "/shop")
+	c.must(t, "ann", "token", "create", "hers", "--viewer=/shop")
 	b.pressIn("annadmin", "Revoke…")
 	b.press("Revoke")
 	b.awaitText("The tokens that ann has created stay valid: hers")

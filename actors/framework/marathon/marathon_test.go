@@ -688,7 +688,11 @@ func (w *world) see(effects actortest.Effects) {
 					fmt.Fprintln(&w.out, "  a balancer has", address)
 				}
 				for _, effect := range change.Volumes {
-					fmt.Fprintf(&w.out, "  %s (warning: %t)\n", effect.Text, effect.Warning)
+					if effect.Kind != "" {
+						fmt.Fprintf(&w.out, "  %s (%s:%s)\n", effect.Text, effect.Kind, effect.Name)
+					} else {
+						fmt.Fprintf(&w.out, "  %s (warning: %t)\n", effect.Text, effect.Warning)
+					}
 				}
 				for _, effect := range change.Warnings {
 					fmt.Fprintln(&w.out, "  !", effect.Text)

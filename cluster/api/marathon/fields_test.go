@@ -95,6 +95,7 @@ func (fullScheduler) Ask(_ context.Context, _ actors.PID, call actors.Message) (
 		return filled(&pb.TasksKilled{}), nil
 	case *pb.ResetDelay:
 		refused := filled(&pb.Refused{})
+		refused.Consequences = nil // The scheduler sets them only for requests with an acceptance.
 		refused.Status = 409
 		return refused, nil
 	case *pb.ChangeGroup:

@@ -68,6 +68,9 @@ func (v View) AddEffects(planned []*pb.PlannedChange, changes []definition.Chang
 			if !slices.Contains(definition.VolumeNames(c.Before), mount.Name) {
 				effects = append(effects, v.newVolumeEffects(c, mount)...)
 			}
+			if slices.ContainsFunc(copies[n], func(e *pb.VolumeEffect) bool { return e.Name == mount.Name }) { // That text is more specific.
+				continue
+			}
 			for _, other := range writers(c, mount) {
 				effects.shares(mount.Name, "writes to the volume %s at the same time as %s", mount.Name, other)
 			}

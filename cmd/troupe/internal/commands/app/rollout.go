@@ -17,8 +17,10 @@ import (
 )
 
 func defineRollouts(set *flags.Set) apps.Rollouts {
+	marathon := apps.DefineMarathonChange(set)
+	defer set.Section("Deployment")()
 	return apps.Rollouts{
-		Marathon: apps.DefineMarathonChange(set),
+		Marathon: marathon,
 		Detach:   set.Bool("detach", false, "don't wait until the change is complete"),
 		Rollback: set.Bool("rollback", false, "if new instances fail, restore the last version that worked"),
 		Timeout:  apps.DefineTimeout(set),

@@ -45,7 +45,11 @@ func TestDataWarnings(t *testing.T) {
 		{removal{deleteData: true}, data, "erases the former copy of /data on host2"},
 	} {
 		c.removal.leaving = &host{name: "host2"}
-		if got := strings.Join(c.removal.dataWarnings(c.hosted), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		texts := c.removal.dataWarnings(c.hosted)
+		for _, left := range c.removal.onlyHere {
+			texts = append(texts, left.Text)
+		}
+		if got := strings.Join(texts, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
