@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
@@ -97,8 +99,12 @@ func (v View) readerEffects(c definition.Change) (effects volumeEffects) {
 
 // formerMountEffects compares the volumes with data to which an app writes with its next mounts.
 func (v View) formerMountEffects(c definition.Change) (effects volumeEffects) {
-	kept := appdata.Mounts(c.After)
-	for _, before := range appdata.Mounts(c.Before) {
+	former, kept := c.Before, appdata.Mounts(c.After)
+	if members := c.After.GetMembers(); members > 0 && members < former.GetMembers() { // memberEffects reports the removed ones.
+		former = proto.CloneOf(former)
+		former.Members = &members
+	}
+	for _, before := range appdata.Mounts(former) {
 		switch after, writes := appdata.MountOf(c.After, before.Name); {
 		case !v.ledger.Current(before.Name).GetUsed():
 		case isAnonymousMount(c.Before, before) && !writes && c.After.GetInstances() > 1:
