@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/diff"
+	"github.com/troupe-project/troupe/messages/diff"
 )
 
 // readFolder writes files to a new working directory, and reads the definitions in it.

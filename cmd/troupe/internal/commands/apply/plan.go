@@ -16,8 +16,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/diff"
 	"github.com/troupe-project/troupe/messages/consequence"
+	"github.com/troupe-project/troupe/messages/diff"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )

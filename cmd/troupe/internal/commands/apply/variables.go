@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/document"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/diff"
+	"github.com/troupe-project/troupe/messages/diff"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 

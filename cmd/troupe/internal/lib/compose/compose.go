@@ -39,7 +39,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cmd/internal/document"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/diff"
+	"github.com/troupe-project/troupe/messages/diff"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
