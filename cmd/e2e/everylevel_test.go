@@ -67,7 +67,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{nobody, nobody}:               "/v2/routes",
 	},
 	access.ChronosEndpoints: {
-		{groupViewers, groupDeployers}: "/calendar /dependency /graph /history /iso8601 /job /jobs /overview /plan /revisions /runs /schedule /stats /task",
+		{groupViewers, groupDeployers}: "/calendar /dependency /edit /graph /history /iso8601 /job /jobs /overview /plan /revisions /runs /schedule /stats /task",
 		{rootViewers, rootAdmins}:      "/leader /metrics",
 	},
 }

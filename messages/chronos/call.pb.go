@@ -126,7 +126,10 @@ type PutJob struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   *Job                   `protobuf:"bytes,1,opt,name=job" json:"job,omitempty"`
 	// The job has parents instead of a schedule.
-	Dependent     bool          `protobuf:"varint,2,opt,name=dependent" json:"dependent,omitempty"`
+	Dependent bool `protobuf:"varint,2,opt,name=dependent" json:"dependent,omitempty"`
+	// `job` is an edit of this definition. Only its differences from the definition are made, and they must not conflict with later
+	// changes. The job must exist.
+	Base          *Job          `protobuf:"bytes,50,opt,name=base" json:"base,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -174,6 +177,13 @@ func (x *PutJob) GetDependent() bool {
 		return x.Dependent
 	}
 	return false
+}
+
+func (x *PutJob) GetBase() *Job {
+	if x != nil {
+		return x.Base
+	}
+	return nil
 }
 
 func (x *PutJob) GetCaller() *local.Caller {
@@ -1314,10 +1324,11 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\tR\x04code\"\x06\n" +
-	"\x04Done\"{\n" +
+	"\x04Done\"\xa4\x01\n" +
 	"\x06PutJob\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x1c\n" +
-	"\tdependent\x18\x02 \x01(\bR\tdependent\x12,\n" +
+	"\tdependent\x18\x02 \x01(\bR\tdependent\x12'\n" +
+	"\x04base\x182 \x01(\v2\x13.troupe.chronos.JobR\x04base\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"d\n" +
 	"\bPlanJobs\x12*\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x16.troupe.chronos.PutJobR\x04jobs\x12,\n" +
@@ -1439,30 +1450,31 @@ var file_chronos_call_proto_goTypes = []any{
 }
 var file_chronos_call_proto_depIdxs = []int32{
 	25, // 0: troupe.chronos.PutJob.job:type_name -> troupe.chronos.Job
-	26, // 1: troupe.chronos.PutJob.caller:type_name -> troupe.local.Caller
-	2,  // 2: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
-	26, // 3: troupe.chronos.PlanJobs.caller:type_name -> troupe.local.Caller
-	5,  // 4: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
-	25, // 5: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
-	25, // 6: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
-	26, // 7: troupe.chronos.DeleteJob.caller:type_name -> troupe.local.Caller
-	26, // 8: troupe.chronos.FindJobs.caller:type_name -> troupe.local.Caller
-	9,  // 9: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
-	25, // 10: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
-	27, // 11: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
-	27, // 12: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
-	26, // 13: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
-	26, // 14: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
-	26, // 15: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
-	26, // 16: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
-	23, // 17: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
-	24, // 18: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
-	25, // 19: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	25, // 1: troupe.chronos.PutJob.base:type_name -> troupe.chronos.Job
+	26, // 2: troupe.chronos.PutJob.caller:type_name -> troupe.local.Caller
+	2,  // 3: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
+	26, // 4: troupe.chronos.PlanJobs.caller:type_name -> troupe.local.Caller
+	5,  // 5: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
+	25, // 6: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
+	25, // 7: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
+	26, // 8: troupe.chronos.DeleteJob.caller:type_name -> troupe.local.Caller
+	26, // 9: troupe.chronos.FindJobs.caller:type_name -> troupe.local.Caller
+	9,  // 10: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
+	25, // 11: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
+	27, // 12: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
+	27, // 13: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
+	26, // 14: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
+	26, // 15: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
+	26, // 16: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
+	26, // 17: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
+	23, // 18: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
+	24, // 19: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
+	25, // 20: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_chronos_call_proto_init() }

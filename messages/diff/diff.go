@@ -1,4 +1,5 @@
-// Package diff compares two versions of a definition for output that can end up in logs, so it hides secrets.
+// Package diff compares two versions of a definition for pages and for output that can end up in logs, so it hides secrets. Servers and
+// commands use it. A command can hide more, because it knows the variables that it has inserted; see Secrets.
 package diff
 
 import (

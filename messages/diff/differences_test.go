@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -33,5 +34,13 @@ func TestDifferences(t *testing.T) {
 	}
 	if got := texts(before, before); got != nil {
 		t.Errorf("the same definition again: %q", got)
+	}
+}
+
+func TestMask(t *testing.T) {
+	env := map[string]any{"DATABASE_URL": "postgres://shop:word@db/shop", "API_KEY": "abcdef", "HEADER": "Bearer abcdef", "COLOR": "red"}
+	const want = "map[env:map[API_KEY:*** COLOR:red DATABASE_URL:postgres://shop:***@db/shop HEADER:Bearer ***]]"
+	if got := fmt.Sprint(Mask(map[string]any{"env": env})); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -54,6 +54,12 @@ func (s Secrets) with(definitions ...any) Secrets {
 	return s
 }
 
+// Mask returns a copy of a definition without the secrets that Differences would hide.
+func Mask(definition map[string]any) map[string]any {
+	_, masked := Secrets{}.with(definition).maskChange("", nil, definition)
+	return masked.(map[string]any)
+}
+
 // MaskValues returns a text, such as an error message, without the known secrets.
 func (s Secrets) MaskValues(text string) string {
 	// The longest comes first, because one secret can contain another.

@@ -1404,7 +1404,10 @@ type AppChange struct {
 	// deployment is aborted before any of them has started.
 	Successors []string `protobuf:"bytes,10,rep,name=successors" json:"successors,omitempty"`
 	// For RESTART: stop all members of the app, and then start them together.
-	Together      bool `protobuf:"varint,11,opt,name=together" json:"together,omitempty"`
+	Together bool `protobuf:"varint,11,opt,name=together" json:"together,omitempty"`
+	// The definition is an edit of this version. Only its differences from that version are made, and they must not conflict with later
+	// changes. This replaces the comparison of `versionInfo` and the rules for the number of instances in a file.
+	BaseVersion   string `protobuf:"bytes,50,opt,name=base_version,json=baseVersion" json:"base_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1514,6 +1517,13 @@ func (x *AppChange) GetTogether() bool {
 		return x.Together
 	}
 	return false
+}
+
+func (x *AppChange) GetBaseVersion() string {
+	if x != nil {
+		return x.BaseVersion
+	}
+	return ""
 }
 
 // The definitions before and after each change.
@@ -3661,7 +3671,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"keepImages\x12\x16\n" +
 	"\x06remove\x18\t \x03(\tR\x06remove\x12\x1a\n" +
 	"\bunlisted\x18\n" +
-	" \x03(\tR\bunlisted\"\xc0\x03\n" +
+	" \x03(\tR\bunlisted\"\xe3\x03\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3676,7 +3686,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"successors\x18\n" +
 	" \x03(\tR\n" +
 	"successors\x12\x1a\n" +
-	"\btogether\x18\v \x01(\bR\btogether\"M\n" +
+	"\btogether\x18\v \x01(\bR\btogether\x12!\n" +
+	"\fbase_version\x182 \x01(\tR\vbaseVersion\"M\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

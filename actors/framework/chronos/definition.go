@@ -18,6 +18,9 @@ import (
 
 // putJob creates or changes a job. Its history is kept, and active runs continue.
 func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
+	if msg.Base != nil {
+		return c.putEdit(s, msg)
+	}
 	job := proto.CloneOf(msg.Job)                                      // The original message was sent.
 	if refused := c.authorizeJob(job, rights.Viewer); refused != nil { // for plans
 		return refused

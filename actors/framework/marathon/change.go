@@ -157,6 +157,9 @@ func (m *Marathon) change(asked *pb.AppChange) (definition.Change, *pb.Refused) 
 	}
 	c.Before = m.apps.Get(c.ID).definition()
 	pod := definition.IsPod(asked.App)
+	if asked.BaseVersion != "" && (c.Before == nil || definition.IsPod(c.Before) == pod) {
+		return m.edit(c)
+	}
 	switch kind := map[bool]string{true: "A pod", false: "An app"}[definition.IsPod(c.Before)]; {
 	case c.Before != nil && (asked.Kind == pb.AppChange_CREATE || asked.Kind == pb.AppChange_PUT && definition.IsPod(c.Before) != pod):
 		return c, refusal.Conflict("%s with id [%s] already exists.", kind, c.ID)

@@ -27,6 +27,7 @@
 //	a field gets its default        internal/definition/defaults.go   addDefaults
 //	a field is validated            internal/definition/validation.go Validate
 //	  against other apps            change.go                         check
+//	an edit meets later changes     internal/definition/edit.go       Merge
 //	a change replaces tasks or not  internal/definition/compare.go    SameConfiguration
 //	an update fails or completes    internal/rollout/event.go         Handle
 //	instances start or stop         internal/rollout/plan.go          Next

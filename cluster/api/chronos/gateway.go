@@ -46,7 +46,7 @@ var prefixes = []string{"/v1/scheduler", "/scheduler"}
 
 // byGroup are the resources whose requests to the scheduler check the caller's levels in groups. The others require a
 // level in /.
-var byGroup = []string{"calendar", "dependency", "graph", "history", "iso8601", "job", "jobs", "overview", "plan", "revisions", "runs", "schedule", "stats", "task"}
+var byGroup = []string{"calendar", "dependency", "edit", "graph", "history", "iso8601", "job", "jobs", "overview", "plan", "revisions", "runs", "schedule", "stats", "task"}
 
 // All resources require authentication, except for /ping. Guard.Admit authorizes the requests.
 func init() {
@@ -95,6 +95,7 @@ var resources = map[string]handler{
 	"iso8601":    func(g *Gateway, w http.ResponseWriter, r *http.Request, path string) { g.put(w, r, path, false) },
 	"dependency": func(g *Gateway, w http.ResponseWriter, r *http.Request, path string) { g.put(w, r, path, true) },
 	"backup":     func(g *Gateway, w http.ResponseWriter, r *http.Request, _ string) { g.SendBackup(w, r) },
+	"edit":       (*Gateway).edit,
 	"plan":       (*Gateway).plan,
 	"revisions":  (*Gateway).revisions,
 	"history":    (*Gateway).groupHistory,

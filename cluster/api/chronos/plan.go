@@ -12,7 +12,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/chronos"
 )
 
-// plan handles /plan, which Chronos doesn't have. It accepts a list of jobs, parents first, and returns their
+// plan handles /plan, which Chronos doesn't have. It accepts a list of jobs or edits, parents first, and returns their
 // definitions before and after these changes, without making them.
 func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ string) {
 	var list []json.RawMessage
@@ -22,14 +22,13 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ string) {
 	call, wrong := &pb.PlanJobs{}, []object{}
 	refuse := func(i int, message string) { wrong = append(wrong, object{"index": i, "message": message}) }
 	for i, text := range list {
-		job := &pb.Job{}
-		_, err := read(text, job)
+		put, err := readPut(text)
 		if mistake, ok := errors.AsType[*web.Refusal](err); ok {
 			refuse(i, mistake.Text)
 		} else if err != nil {
 			refuse(i, err.Error())
 		}
-		call.Jobs = append(call.Jobs, &pb.PutJob{Job: job, Dependent: len(job.Parents) > 0})
+		call.Jobs = append(call.Jobs, put)
 	}
 	call = variables.HideFrom(access.Rights(r), call) // The result must not depend on whether the client has guessed a value.
 	changes := []object{}
@@ -46,6 +45,7 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ string) {
 			change := object{"after": definitionJSON(job.After), "next": job.Next}
 			if job.Before != nil {
 				change["before"] = definitionJSON(job.Before)
+				change["differences"] = gateway.Differences(definitionJSON(job.Before), definitionJSON(job.After))
 			}
 			changes = append(changes, change)
 		}

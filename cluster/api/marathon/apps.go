@@ -119,7 +119,11 @@ func (g *Gateway) oneApp(w http.ResponseWriter, r *http.Request, id *string) {
 			if e.traffic { // The series is too large for lists of apps.
 				e.series = g.traffic.Of(g.config.Now(), found.Apps[0].App.GetId())
 			}
-			web.Value(w, http.StatusOK, object{"app": g.appText(found.Apps[0], e)})
+			shown := object{"app": g.appText(found.Apps[0], e)}
+			if slices.Contains(r.URL.Query()["embed"], "maskedEnv") {
+				shown["maskedEnv"] = gateway.Masked(definitionJSON(found.Apps[0].App))["env"]
+			}
+			web.Value(w, http.StatusOK, shown)
 		}
 	}
 }
@@ -243,13 +247,17 @@ func (g *Gateway) versions(w http.ResponseWriter, r *http.Request, of *pb.FindVe
 	}
 }
 
-// sendDefinitions lists the versions of an app with their definitions, and those whose deployment was not completed.
+// sendDefinitions lists the versions of an app with their definitions and differences, and those whose deployment was not completed.
 func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 	names, definitions := make([]string, len(found.Versions)), make([]object, len(found.Versions))
 	for i, definition := range found.Versions {
 		names[i], definitions[i] = definition.GetVersion(), definitionJSON(definition)
 	}
-	shown := object{"versions": names, "definitions": definitions, "failed": append([]string{}, found.Failed...)}
+	differences := object{} // from the previous version
+	for i := range len(names) - 1 {
+		differences[names[i]] = gateway.Differences(definitions[i+1], definitions[i])
+	}
+	shown := object{"versions": names, "definitions": definitions, "differences": differences, "failed": append([]string{}, found.Failed...)}
 	if len(found.Images) > 0 {
 		images := map[string][]string{}
 		for version, of := range found.Images {

@@ -26,7 +26,7 @@ import (
 // deployment.
 func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 	changes, ok := g.readDeclared(w, r)
-	if !ok {
+	if !ok || !setBase(w, changes, r.URL.Query().Get("base")) {
 		return
 	}
 	mayOnlyView := func(change *pb.AppChange) bool {
@@ -70,6 +70,7 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		}
 		if change.Before != nil {
 			list[i]["before"], list[i]["versionInfo"] = declaredJSON(change.Before), objectOf(change.Before.GetVersionInfo())
+			list[i]["differences"] = gateway.Differences(declaredJSON(change.Before), declaredJSON(change.After))
 		}
 	}
 	web.Value(w, http.StatusOK, object{"changes": list, "unlisted": web.Convert(planned.Unlisted, unlistedJSON)})

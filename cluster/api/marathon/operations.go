@@ -52,6 +52,7 @@ func (g *Gateway) operations(w http.ResponseWriter, r *http.Request, path []stri
 var operationKinds = map[string]pb.StartOperation_Kind{
 	"apply": pb.StartOperation_APPLY, "put": pb.StartOperation_CHANGE, "update": pb.StartOperation_CHANGE, "stop": pb.StartOperation_STOP,
 	"start": pb.StartOperation_START, "restart": pb.StartOperation_RESTART, "rollback": pb.StartOperation_ROLLBACK, "promote": pb.StartOperation_PROMOTE,
+	"create": pb.StartOperation_CHANGE,
 }
 
 // maxTimeoutSeconds keeps the timeout of an operation within the range of durations.
@@ -59,7 +60,7 @@ const maxTimeoutSeconds = 1e9
 
 func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	var body struct {
-		Kind, Group, Version                       string
+		Kind, Group, Version, Base                 string
 		Definitions                                []json.RawMessage
 		Apps, Remove, Profiles, Secrets, Revocable []string
 		Rollback, Together                         bool
@@ -100,12 +101,14 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	switch body.Kind {
 	case "apply":
 		request.Changes, ok = decodeAllDeclared(w, r, body.Definitions)
+	case "create":
+		request.Changes, ok = decodeChanges(w, r, body.Definitions, pb.AppChange_CREATE)
 	case "put":
 		request.Changes, ok = decodeChanges(w, r, body.Definitions, pb.AppChange_PUT)
 	default:
 		request.Changes, ok = decodeChanges(w, r, body.Definitions, pb.AppChange_UPDATE)
 	}
-	if ok {
+	if ok = ok && setBase(w, request.Changes, body.Base); ok {
 		request.Settings, ok = deploymentSettings(w, r, false)
 	}
 	if ok {

@@ -20,22 +20,25 @@ const force = (app) => app.deployments.length > 0 && field('force', 'Replace the
 /** Parameters of a change. New instances without checks have to run for a while before old ones stop. @param {FormData} values */
 const parameters = (values) => `minRunningTime=10s${values.has('force') ? '&force=true' : ''}`;
 
+/** Starts an operation, which Marathon completes. @param {FormData} values @param {any} operation @param {string} [more] parameters */
+const operate = async (values, operation, more = '') => (await send('POST', `/v2/operations?${parameters(values)}${more}`, operation)).json();
+
 /** @param {App} app @param {string} warning */
 export const scale = (app, warning) => ask({
   title: `Scale ${app.id}`, button: 'Scale', about: warning || undefined, fields: [field('instances', 'Instances', {type: 'number', min: app.autoscale ? app.autoscale.min ?? 1 : 0, max: app.autoscale?.max, value: app.members ?? app.instances, required: true}), force(app)],
-  act: (values) => send('PUT', `${appPath(app.id)}?${parameters(values)}`, {instances: Number(typed(values, 'instances'))}),
+  act: (values) => operate(values, {kind: 'update', definitions: [{id: app.id, instances: Number(typed(values, 'instances'))}]}),
 });
 
 /** @param {App} app */
 export const suspend = (app) => ask({
   title: `Stop ${app.id}?`, button: 'Stop', about: 'All instances are stopped. The app’s configuration is kept; use “Scale…” to start it again.', fields: force(app),
-  act: (values) => send('PUT', `${appPath(app.id)}?${parameters(values)}`, {instances: 0}),
+  act: (values) => operate(values, {kind: 'stop', apps: [app.id]}),
 });
 
 /** @param {App} app @param {string} warning */
 export const restart = (app, warning) => ask({
   title: `Restart ${app.id}?`, button: 'Restart', about: `Running instances are replaced, a few at a time. ${warning}`.trim(), fields: force(app),
-  act: (values) => send('POST', `/v2/operations?${parameters(values)}`, {kind: 'restart', apps: [app.id]}),
+  act: (values) => operate(values, {kind: 'restart', apps: [app.id]}),
 });
 
 /** @param {App} app */
@@ -79,7 +82,7 @@ export const withoutFacts = ({version, versionInfo, ...definition}) => withoutCo
 /** @param {App} app @param {any} definition an earlier one */
 export const useVersion = (app, definition) => ask({
   title: `Roll back to the version of ${time(seconds(definition.version))}?`, button: 'Roll back', wide: true, fields: [later(plan(withoutFacts(definition))), force(app)],
-  act: (values) => send('PUT', `${appPath(app.id)}?partialUpdate=false&${parameters(values)}`, withoutFacts(definition)),
+  act: (values) => operate(values, {kind: 'rollback', apps: [app.id], version: definition.version}),
 });
 
 /** The form of an app. @param {any} app @param {boolean} made whether the app already exists */
@@ -142,18 +145,20 @@ export const create = () => define({}, {
     if (marathon.apps.has(app.id) || marathon.apps.has(`/${app.id}`)) throw new Error('An app with this ID already exists.');
     return plan(app);
   },
-  async act(app) {
-    const {id} = await (await send('POST', '/v2/apps?minRunningTime=10s', app)).json();
+  async act(app, values) {
+    const {parts: [{targets: [{id}]}]} = await operate(values, {kind: 'create', definitions: [app]});
     location.hash = `#/apps${id}`;
   },
 });
 
-/** @param {App} app */
+/** Edits the version that the page shows. Marathon keeps the changes that others make meanwhile. @param {App} app */
 export async function edit(app) {
-  const definition = await read(`${appPath(app.id)}/versions/${encodeURIComponent(app.version)}`).then(withoutFacts, () => undefined);
+  const {id, version: base} = app;
+  const definition = await read(`${appPath(id)}/versions/${encodeURIComponent(base)}`).then(withoutFacts, () => undefined);
   if (!definition) return; // The page makes the same request and shows the error.
   define(definition, {
-    title: `Edit ${app.id}`, button: 'Deploy', form: (changed) => formOf(changed, true), fromForm, plan, more: force(app),
-    act: (changed, values) => send('PUT', `${appPath(app.id)}?partialUpdate=false&${parameters(values)}`, changed),
+    title: `Edit ${id}`, button: 'Deploy', form: (changed) => formOf(changed, true), fromForm, more: force(app),
+    plan: (changed) => plan({...changed, id}, base),
+    act: (changed, values) => operate(values, {kind: 'put', base, definitions: [{...changed, id}]}, '&partialUpdate=false'),
   });
 }

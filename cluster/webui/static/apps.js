@@ -3,7 +3,7 @@
 import {withoutEscapes} from './ansi.js';
 import {create, destroy, edit, restart, scale, suspend, useVersion} from './appforms.js';
 import {appList, groupOf, shortImage} from './applist.js';
-import {changeList, differences, masked, rotatedLabel} from './changes.js';
+import {changeList, hiddenValue, rotatedLabel} from './changes.js';
 import {hostName, tasksNamed} from './cluster.js';
 import {deploymentList, deploymentTable} from './deployments.js';
 import {domainAddress, domainTable} from './domains.js';
@@ -27,6 +27,10 @@ import {readVolumes, volumePage, volumeProblems, volumeTable} from './volumes.js
 
 /** @typedef {import('./marathonstate.js').App} App */
 /** @typedef {import('./shell.js').Page} Page */
+/**
+ * @typedef {{versions: string[], definitions: any[], failed: string[], authors?: Record<string, string>,
+ *   differences?: Record<string, import('./changes.js').Difference[]>}} History
+ */
 
 /** @param {App} app */
 const labelsOf = ({labels = {}}) => breakable(Object.entries(labels).filter(([key]) => key !== rotatedLabel).map(([key, value]) => `${key}=${value}`).join(', '));
@@ -53,24 +57,24 @@ function failures(app, framework, errors) {
     old > 0 && `\n${number(old)} ${old === 1 ? 'instance of the previous version is' : 'instances of the previous version are'} still running.`);
 }
 
-/** @param {App} app @param {{versions: string[], definitions: any[], failed: string[], authors?: Record<string, string>}} history @param {() => void} changed */
-const versionTable = (app, {versions, definitions, failed, authors}, changed) => table({
+/** @param {App} app @param {History} history @param {() => void} changed */
+const versionTable = (app, {versions, definitions, failed, authors, differences}, changed) => table({
   title: 'Versions', rows: versions.map((version, i) => ({version, i})), first: 10, changed, columns: [
     {title: 'Created', cell: ({version}) => h('span', {title: `Version ${version}`}, ago(seconds(version)))},
     ...authors ? [{title: 'Author', wide: true, cell: (/** @type {{version: string}} */ {version}) => authors[version]}] : [],
     {title: 'Result', cell: ({version}) => failed.includes(version) ? badge('failed', 'bad') : version !== app.version || stateOf(app)[1] !== 'bad' && app.deployments.length === 0 ? badge('worked', 'good') : badge(...stateOf(app))},
-    {title: 'Changes', cell({i}) {
+    {title: 'Changes', cell({version, i}) {
       if (i === versions.length - 1) return 'created';
-      const all = differences(definitions[i + 1], definitions[i]);
-      return all.length > 0 ? changeList(all) : 'restarted';
+      const all = differences?.[version];
+      return all && (all.length > 0 ? changeList(all) : 'restarted');
     }},
     {title: 'Action', cell: ({version, i}) => version === app.version ? 'current' : mayChange(app.id) && button('Roll back…', () => useVersion(app, definitions[i]))},
   ],
 });
 
-/** Shows the names of secrets, and hides values that look like passwords. @param {App} app @param {() => void} changed */
-function variableTable({env = {}, secrets}, changed) {
-  const shown = (/** @type {string} */ name) => typeof env[name] === 'string' ? h('code', null, masked(name, env[name]).replace(/(:\/\/[^\s:/@]*:)\S+@/g, '$1***@')) :
+/** Shows the names of secrets, and masked values. @param {App} app @param {Record<string, string>|undefined} maskedEnv @param {() => void} changed */
+function variableTable({env = {}, secrets}, maskedEnv, changed) {
+  const shown = (/** @type {string} */ name) => typeof env[name] === 'string' ? h('code', null, maskedEnv?.[name] ?? hiddenValue) :
     ['secret ', link(ofCluster('#/secrets'), secrets?.[env[name].secret]?.source ?? env[name].secret)];
   return Object.keys(env).length > 0 && table({
     title: 'Variables', rows: Object.keys(env).sort(compare), first: 8, changed, empty: '', text: (name) => name,
@@ -108,7 +112,7 @@ export function oneApp(id) {
   let queued;
   /** @type {import('./scaling.js').ScalingNote[]} */
   let notes = [];
-  /** @type {{versions: string[], definitions: any[], failed: string[], authors?: Record<string, string>}} */
+  /** @type {History} */
   let versions = {versions: [], definitions: [], failed: []};
   /** @type {import('./rollout.js').Rollout} */
   let rollout = {};
@@ -126,10 +130,17 @@ export function oneApp(id) {
   let served;
   /** @type {import('./traffic.js').Traffic|undefined} */
   let traffic;
+  /** @type {Record<string, string>|undefined} */
+  let maskedEnv;
   return {
     title: id,
     async read(changed) {
-      const [{app: {names: found, domains: published, servedPorts, traffic: counted, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=state&embed=scaling&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const embeds = 'embed=state&embed=scaling&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes&embed=maskedEnv';
+      const [shown, queue, info, history] = await Promise.all([
+        read(`${appPath(id)}?${embeds}`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`),
+      ]);
+      const {names: found, domains: published, servedPorts, traffic: counted, unusedVolumes = [], ...app} = shown.app;
+      maskedEnv = shown.maskedEnv;
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
@@ -182,7 +193,7 @@ export function oneApp(id) {
           ['Command', app.cmd && h('code', null, app.cmd)],
         ])),
         h('div', null, domains && domainTable(domains)),
-        h('div', {class: 'columns'}, eventTable({framework, name: taskName(id), ...versions, runs, abort: rollout.abort}, changed), variableTable(app, changed)),
+        h('div', {class: 'columns'}, eventTable({framework, name: taskName(id), ...versions, runs, abort: rollout.abort}, changed), variableTable(app, maskedEnv, changed)),
         runTable(runs, framework, changed),
         versionTable(app, versions, changed),
       ];

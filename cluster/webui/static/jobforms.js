@@ -44,16 +44,19 @@ const definitionOf = ({schedule, job: {successCount, errorCount, errorsSinceLast
 /** @param {any} definition */
 const put = (definition) => send('POST', `${api}/${definition.parents?.length > 0 ? 'dependency' : 'iso8601'}`, definition);
 
+/** Makes the changes from one definition to another. Chronos keeps those that others have made since. @param {any} base @param {any} job */
+const change = (base, job) => send('POST', `${api}/edit`, {base, job});
+
 /** @param {any} found */
 export const disable = (found) => ask({
   title: `Disable ${found.job.name}?`, button: 'Disable', about: 'The job doesn’t run on its schedule until it is enabled. Current runs continue.',
-  act: () => put({...definitionOf(found), disabled: true}),
+  act: () => change(definitionOf(found), {...definitionOf(found), disabled: true}),
 });
 
 /** @param {any} found */
 export const enable = (found) => ask({
   title: `Enable ${found.job.name}?`, button: 'Enable', about: 'The job runs on its schedule again. If runs were missed, one is made up for now.',
-  act: () => put({...definitionOf(found), disabled: false}),
+  act: () => change(definitionOf(found), {...definitionOf(found), disabled: false}),
 });
 
 /** @param {string} text */
@@ -157,5 +160,6 @@ export const create = () => define(newJob(), {
 /** @param {any} found */
 export const edit = (found) => define(definitionOf(found), {
   title: `Edit ${found.job.name}`, button: 'Save', form: (job) => formOf(job, true), fromForm,
-  plan: async (job) => planJob(await check(job)), act: async (job) => put(await check(job)),
+  plan: async (job) => planJob({base: definitionOf(found), job: await check(job)}),
+  act: async (job) => change(definitionOf(found), await check(job)),
 });

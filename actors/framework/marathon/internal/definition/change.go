@@ -62,7 +62,7 @@ func (c Change) Predecessors() []string {
 
 // Outdated reports whether an app is no longer the one with which its file was compared.
 func (c Change) Outdated() bool {
-	return ConfigurationOf(c.Asked.GetApp()) != ConfigurationOf(c.Before)
+	return c.Asked.GetBaseVersion() == "" && ConfigurationOf(c.Asked.GetApp()) != ConfigurationOf(c.Before)
 }
 
 // DeclaredInstances returns the number of instances of an existing app after its file was applied.
@@ -87,7 +87,7 @@ func (c Change) DeclaredInstances() int32 {
 // InstancesInFile returns nil if the change doesn't come from a file, or the file has no number of instances or members.
 func (c Change) InstancesInFile() *int32 {
 	switch {
-	case !c.Asked.GetDeclared():
+	case !c.Asked.GetDeclared(), c.Asked.BaseVersion != "":
 		return nil
 	case IsPod(c.Asked.App) && c.Asked.App.Pod.Scaling != nil:
 		return c.Asked.App.Pod.Scaling.Instances

@@ -20,7 +20,7 @@ func (s Settings) defineLegacy(before *pb.App, asked *pb.AppChange) *pb.App {
 	after := proto.CloneOf(asked.App)
 	withoutPorts := given("portDefinitions", "ports")
 	if before != nil && !asked.Whole {
-		after = merge(before, asked.App, asked.Fields)
+		after = withFields(before, asked.App, asked.Fields)
 		// An app without ports stays so until its network changes.
 		withoutPorts = withoutPorts || !given("networks", "container", "ipAddress")
 	}
@@ -40,8 +40,8 @@ func (s Settings) completeLegacy(a *pb.App, withoutPorts bool) {
 	s.addDefaults(a)
 }
 
-// merge returns the app with these changed fields, given by their JSON names.
-func merge(before, change *pb.App, fields []string) *pb.App {
+// withFields returns the app with these changed fields, given by their JSON names.
+func withFields(before, change *pb.App, fields []string) *pb.App {
 	after := proto.CloneOf(before)
 	// Copied, since the fields are completed later and the client's request must not change.
 	setFields(after, proto.CloneOf(change), fields)

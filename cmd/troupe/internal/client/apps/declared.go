@@ -26,6 +26,8 @@ type Declared struct {
 	Images []string          // see WithImages
 	files  []string          // see FromFiles
 	builds []imageapi.Pushed // see WithBuilds
+	// Base is the version from which the only definition of a plan or a change was made; empty for files.
+	Base string
 }
 
 // DefineDeclared defines the flags for the connection to Marathon. Its credentials are in a variable, because
@@ -78,7 +80,7 @@ func isShownOnly(name string, _ any) bool { return IsStatus(name) }
 // Apply starts the operation that changes apps and pods to complete definitions. It sets the kind, the parameters and the definitions of
 // request. force and writers have the same meaning as for Plan.
 func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, definitions []Definition, force bool, writers []string) (*Change, error) {
-	request.Kind, request.Parameters = "apply", url.Values{"writer": writers, "image": d.Images}
+	request.Kind, request.Base, request.Parameters = "apply", d.Base, url.Values{"writer": writers, "image": d.Images}
 	if force {
 		request.Parameters.Set("instances", "force")
 	}

@@ -35,6 +35,7 @@ type Request struct {
 	Apps        []string         `json:"apps,omitempty"`
 	Group       string           `json:"group,omitempty"`
 	Version     string           `json:"version,omitempty"`
+	Base        string           `json:"base,omitempty"`
 	Profiles    []string         `json:"profiles,omitempty"`
 	// Secrets names the secrets that the command has just changed.
 	Secrets        []string  `json:"secrets,omitempty"`

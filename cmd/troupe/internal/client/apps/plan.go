@@ -125,6 +125,9 @@ func (d Declared) plan(ctx context.Context, definitions []map[string]any, force 
 	if force {
 		query.Set("instances", "force")
 	}
+	if d.Base != "" {
+		query.Set("base", d.Base)
+	}
 	var answer struct {
 		Changes []struct {
 			PlannedService

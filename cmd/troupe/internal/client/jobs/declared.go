@@ -41,9 +41,12 @@ type Invalid struct {
 
 // Plan compares definitions with the existing jobs. Parents must come before the jobs that run after them.
 func (c Chronos) Plan(ctx context.Context, definitions []map[string]any) ([]PlannedJob, []Invalid, error) {
-	service := c.service()
+	service, list := c.service(), []any{}
+	for _, definition := range definitions {
+		list = append(list, c.withBase(definition))
+	}
 	answer, err := builtin.AfterStart(ctx, func(ctx context.Context) ([]byte, error) {
-		return service.Send(ctx, "POST", "/v1/scheduler/plan", definitions)
+		return service.Send(ctx, "POST", "/v1/scheduler/plan", list)
 	})
 	if refused, isRefused := errors.AsType[*cli.ServiceError](err); isRefused {
 		var mistakes struct{ Details []Invalid }
@@ -125,11 +128,20 @@ func (c Chronos) defaults(ctx context.Context, group string) (map[string]any, er
 // Put creates or replaces a job.
 func (c Chronos) Put(ctx context.Context, definition map[string]any) error {
 	path := "iso8601"
-	if parents, _ := definition["parents"].([]any); len(parents) > 0 {
+	if parents, _ := definition["parents"].([]any); c.Base != nil {
+		path = "edit"
+	} else if len(parents) > 0 {
 		path = "dependency"
 	}
-	_, err := c.Send(ctx, "POST", path, definition)
+	_, err := c.Send(ctx, "POST", path, c.withBase(definition))
 	return err
+}
+
+func (c Chronos) withBase(definition map[string]any) map[string]any {
+	if c.Base == nil {
+		return definition
+	}
+	return map[string]any{"base": c.Base, "job": definition}
 }
 
 // Remove deletes a job.
@@ -187,7 +199,7 @@ func ByVolume(ctx context.Context, cluster *cli.Cluster) (map[string][]*pb.JobSt
 	if leader, err := cluster.Leader(ctx); leader == nil {
 		return nil, err
 	}
-	jobs, err := Chronos{Client{ChronosService}}.In(cluster).statuses(ctx)
+	jobs, err := Chronos{Client: Client{ChronosService}}.In(cluster).statuses(ctx)
 	users := map[string][]*pb.JobStatus{}
 	for _, status := range jobs {
 		for _, volume := range status.Job.GetContainer().GetVolumes() {

@@ -37,11 +37,15 @@ func Clock(at int64) string {
 }
 
 // Chronos is the Chronos instance with the job.
-type Chronos struct{ Client }
+type Chronos struct {
+	Client
+	// Base is the definition from which those of Plan and Put were made; nil for files.
+	Base map[string]any
+}
 
 // DefineChronos defines the flag --chronos for commands whose --credential belongs to the cluster.
 func DefineChronos(set *flags.Set) Chronos {
-	return Chronos{Client{ChronosService.DefineAddress(set)}}
+	return Chronos{Client: Client{ChronosService.DefineAddress(set)}}
 }
 
 // HasAddress reports whether the user has named a Chronos instance.

@@ -16,7 +16,7 @@ import (
 func Of(cluster *cli.Cluster) Chronos {
 	service := ChronosService
 	service.Credential = cli.CredentialIn("CHRONOS_CREDENTIAL")
-	return Chronos{Client{service}}.In(cluster)
+	return Chronos{Client: Client{service}}.In(cluster)
 }
 
 // Revision contains the jobs of a project's revision; see pb.PrepareRevision.

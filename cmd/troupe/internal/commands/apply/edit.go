@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -27,7 +26,9 @@ func newEditCommand() *cobra.Command {
 		Short: "Edit the definition of an app or job",
 		Long: `Open the definition of an app, pod or job in an editor (VISUAL, EDITOR or vi), show what the changes would do, and ask before they are made.
 
-The definition has the format of troupe export: fields with default values are left out, and a removed field gets its default.`,
+The definition has the format of troupe export: fields with default values are left out, and a removed field gets its default.
+
+Only your changes are made, so those of others in the meantime stay. The edit is refused if both have changed the same field.`,
 		Example: "  troupe edit shop/web",
 		Args:    cli.Arguments(1, 1, "the id of an app or the name of a job"),
 	}
@@ -66,9 +67,12 @@ func (p planner) complete(command *cobra.Command, args []string, typed string) (
 // edit lets the user change a definition until it is valid.
 func (p planner) edit(command *cobra.Command, name string, yes bool) error {
 	ctx := command.Context()
-	edited, err := p.find(ctx, name)
+	edited, version, err := p.find(ctx, name)
 	if err != nil {
 		return err
+	}
+	if p.marathon.Base = version; edited.kind == job {
+		p.chronos.Base = edited.fields
 	}
 	before, err := definitionText(edited.fields)
 	if err != nil {
@@ -110,11 +114,11 @@ func (p planner) confirm(command *cobra.Command, changes []change, yes bool) err
 	return p.apply(command.Context(), command.OutOrStdout(), changes)
 }
 
-// find returns the definition of an app, a pod or a job, without default values.
-func (p planner) find(ctx context.Context, name string) (definition, error) {
+// find returns the definition of an app, a pod or a job, without default values. Jobs have no version.
+func (p planner) find(ctx context.Context, name string) (_ definition, version string, _ error) {
 	existing, err := p.marathon.Existing(ctx)
 	if err != nil && !cli.IsNotFound(err) { // A cluster can have only jobs.
-		return definition{}, err
+		return definition{}, "", err
 	}
 	for _, service := range existing.Services {
 		if service.ID == appid.Absolute(name) {
@@ -123,19 +127,19 @@ func (p planner) find(ctx context.Context, name string) (definition, error) {
 				one[0].kind = pod
 			}
 			err := p.shorten(ctx, one)
-			return one[0], err
+			return one[0], service.Version, err
 		}
 	}
 	scheduled, err := p.chronos.Definitions(ctx)
 	if err != nil && !cli.IsNotFound(err) {
-		return definition{}, err
+		return definition{}, "", err
 	}
 	for _, fields := range scheduled {
 		if fields["name"] == name {
-			return definition{kind: job, id: name, fields: fields}, nil
+			return definition{kind: job, id: name, fields: fields}, "", nil
 		}
 	}
-	return definition{}, cli.NotFound(fmt.Errorf("app or job %s not found", cli.Printable(name)))
+	return definition{}, "", cli.NotFound(fmt.Errorf("app or job %s not found", cli.Printable(name)))
 }
 
 // edited returns the effect of the changes in a file.
@@ -156,16 +160,8 @@ func (p planner) edited(command *cobra.Command, before definition, path string, 
 	if len(found.all) != 1 || found.all[0].kind != before.kind || found.all[0].id != before.id {
 		return nil, fmt.Errorf("%s: expected only the definition of %s %s", path, before.kind, before.id)
 	}
-	one := &found.all[0]
-	if one.hasBuild() {
+	if found.all[0].hasBuild() {
 		return nil, fmt.Errorf("%s: this command builds no images; use `troupe apply`", path)
-	}
-	// An unchanged number of instances is left out, so that the edit doesn't undo a later scaling. An app with members needs its number.
-	if document.Instances(one.fields) == document.Instances(before.fields) && one.fields["members"] == nil {
-		one.fields = maps.Clone(one.fields)
-		delete(one.fields, "instances")
-	} else {
-		p.force = true
 	}
 	return p.plan(command.Context(), found, false)
 }

@@ -293,7 +293,8 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
 		c.images = apps.ImagesFor(apps.Definition{Fields: one.fields}, images)
 		instances, asked := document.Instances(service.After), document.Instances(one.fields)
-		if service.Before != nil && asked >= 0 && asked != instances && !apps.HasComputedInstances(service.After) {
+		hasNumberInFile := asked >= 0 && p.marathon.Base == ""
+		if service.Before != nil && hasNumberInFile && asked != instances && !apps.HasComputedInstances(service.After) {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
 			if apps.IsStopped(service.After) {
 				c.Note += ", and `troupe app start " + one.id + "` starts it"
