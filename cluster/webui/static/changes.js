@@ -1,6 +1,6 @@
 // Plans, and the differences between definitions, in the words of `troupe plan`. The servers compare, and mask secrets.
 
-import {field} from './dialog.js';
+import {consequenceFields} from './dialog.js';
 import {h} from './dom.js';
 import {query} from './request.js';
 
@@ -41,9 +41,9 @@ export async function planJob(edit) {
   return differences.length === 0 ? h('p', null, 'Nothing to change.') : changeList(differences);
 }
 
-/** Describes effects on data. Risks need a confirmation. @param {{text: string, warning: boolean}[]} list */
-const dataEffects = (list) => list.map(({text, warning}, index) =>
-  warning ? field(`effect${index}`, `I understand that the app ${text}`, {type: 'checkbox', required: true}) : h('p', null, `The app ${text}.`));
+/** Describes effects on data. Those with a kind must be accepted. @param {import('./request.js').Consequence[]} list */
+const dataEffects = (list) => list.map((effect) =>
+  effect.kind ? consequenceFields([{...effect, text: `the app ${effect.text}`}]) : h('p', null, `The app ${effect.text}.`));
 
 /** Describes what an app's definition would change. @param {any} definition @param {string} [base] the version from which it was made */
 export async function plan(definition, base = '') {

@@ -44,8 +44,7 @@ export function define(value, {title, button: go, more, form, fromForm, plan, ac
   show();
   if (value.id || value.name) described = describe(); // It already exists.
   ask({title, button: go, wide: true, fields: [fields, planned, more], act: async (values) => {
-    await described; // The description can require a confirmation.
-    if (planned.querySelector('input:required:not(:checked)')) throw new Error('Confirm the effect on the data in volumes first.');
+    await described; // It lists the consequences, so a refusal needn't add them.
     return act(fromValues(values), values);
   }});
 }

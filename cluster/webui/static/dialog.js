@@ -34,7 +34,8 @@ export function ask({title, about, fields, button, danger, wide, act}) {
         dispatchEvent(new Event('done'));
       } catch (error) {
         const consequences = error instanceof Refused ? error.consequences : [];
-        unaccepted.append(...consequenceFields(consequences));
+        const listed = [...form.querySelectorAll('[name=accept]')].map((box) => box.getAttribute('value'));
+        unaccepted.append(...consequenceFields(consequences.filter(({kind, subject}) => !listed.includes(`${kind}:${subject}`))));
         say(consequences.length > 0 ? 'Nothing was changed. To continue, accept the consequences above.' : /** @type {Error} */ (error).message, true);
       }
       acceptance.keys = [];
