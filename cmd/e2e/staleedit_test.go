@@ -102,6 +102,7 @@ func TestStaleForms(t *testing.T) {
 	b.fill("env", "DATABASE_URL="+next)
 	const change = "env.DATABASE_URL postgres://shop:***@db/shop → postgres://shop:***@db2/shop"
 	b.awaitText(change, "1 instance is replaced.")
+	b.awaitGone("another value")
 	hasNoPasswords()
 	b.fits("masked-form", os.Getenv("PICTURES"))
 	b.press("Deploy")

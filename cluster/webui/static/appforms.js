@@ -21,7 +21,8 @@ const force = (app) => app.deployments.length > 0 && field('force', 'Replace the
 const parameters = (values) => `minRunningTime=10s${values.has('force') ? '&force=true' : ''}`;
 
 /** Starts an operation, which Marathon completes. @param {FormData} values @param {any} operation @param {string} [more] parameters */
-const operate = async (values, operation, more = '') => (await send('POST', `/v2/operations?${parameters(values)}${more}`, operation)).json();
+const operate = async (values, operation, more = '') =>
+  (await send('POST', `/v2/operations?${parameters(values)}${more}`, operation)).json();
 
 /** @param {App} app @param {string} warning */
 export const scale = (app, warning) => ask({

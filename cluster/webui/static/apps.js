@@ -72,7 +72,10 @@ const versionTable = (app, {versions, definitions, failed, authors, differences}
   ],
 });
 
-/** Shows the names of secrets, and masked values. @param {App} app @param {Record<string, string>|undefined} maskedEnv @param {() => void} changed */
+/**
+ * Shows the names of secrets, and masked values.
+ * @param {App} app @param {Record<string, string>|undefined} maskedEnv @param {() => void} changed
+ */
 function variableTable({env = {}, secrets}, maskedEnv, changed) {
   const shown = (/** @type {string} */ name) => typeof env[name] === 'string' ? h('code', null, maskedEnv?.[name] ?? hiddenValue) :
     ['secret ', link(ofCluster('#/secrets'), secrets?.[env[name].secret]?.source ?? env[name].secret)];
@@ -137,7 +140,8 @@ export function oneApp(id) {
     async read(changed) {
       const embeds = 'embed=state&embed=scaling&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes&embed=maskedEnv';
       const [shown, queue, info, history] = await Promise.all([
-        read(`${appPath(id)}?${embeds}`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`),
+        read(`${appPath(id)}?${embeds}`), readQueue(), framework ? null : read('/v2/info'),
+        read(`${appPath(id)}/versions?embed=definitions`),
       ]);
       const {names: found, domains: published, servedPorts, traffic: counted, unusedVolumes = [], ...app} = shown.app;
       maskedEnv = shown.maskedEnv;
@@ -193,7 +197,8 @@ export function oneApp(id) {
           ['Command', app.cmd && h('code', null, app.cmd)],
         ])),
         h('div', null, domains && domainTable(domains)),
-        h('div', {class: 'columns'}, eventTable({framework, name: taskName(id), ...versions, runs, abort: rollout.abort}, changed), variableTable(app, maskedEnv, changed)),
+        h('div', {class: 'columns'}, eventTable({framework, name: taskName(id), ...versions, runs, abort: rollout.abort}, changed),
+          variableTable(app, maskedEnv, changed)),
         runTable(runs, framework, changed),
         versionTable(app, versions, changed),
       ];

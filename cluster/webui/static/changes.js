@@ -4,7 +4,7 @@ import {consequenceFields} from './dialog.js';
 import {h} from './dom.js';
 import {query} from './request.js';
 
-/** @typedef {{path: string, before: any, after: any, diff?: string}} Difference null: the field is missing; diff: the changed lines of a file */
+/** @typedef {{path: string, before: any, after: any, diff?: string}} Difference null: a missing field; diff: changed lines of a file */
 
 /** Replaces the values of secrets. */
 export const hiddenValue = '***';

@@ -25,7 +25,10 @@ export function define(value, {title, button: go, more, form, fromForm, plan, ac
     if (turn === typedLast) planned.replaceChildren(text);
   }
   let described = Promise.resolve();
-  const fields = h('div', {oninput: () => described = describe()});
+  const fields = h('div', {oninput() {
+    fields.closest('form')?.querySelector(':scope > .answer')?.replaceChildren(); // The refusal was about another value.
+    described = describe();
+  }});
   const fromValues = (/** @type {FormData} */ values) => json ? JSON.parse(String(values.get('json'))) : fromForm(values, value);
   const show = () => fields.replaceChildren(
     h('p', {class: 'actions'}, button(json ? 'Edit as form' : 'Edit as JSON', () => {
