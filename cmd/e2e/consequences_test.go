@@ -114,7 +114,8 @@ func (a attempt) expectRefused() {
 func (a attempt) fromScript() {
 	for _, other := range [][]string{nil, {"--accept=delete-data:/other"}} {
 		got := troupe(a.t, nil, a.arguments(other...)...)
-		if got.status != cli.StatusRefused || !strings.Contains(got.stderr, a.expand(a.text)) || !strings.HasSuffix(got.stderr, " --accept="+a.expand(a.key)+"\n") {
+		namesFlag := strings.HasSuffix(got.stderr, " with --accept="+a.expand(a.key)+"\n")
+		if got.status != cli.StatusRefused || !strings.Contains(got.stderr, a.expand(a.text)) || !namesFlag {
 			a.t.Fatalf("%s: got %v", a.group, got)
 		}
 	}
@@ -189,8 +190,8 @@ func TestConsequencesAreRefusedForEveryClient(t *testing.T) {
 	}
 }
 
-// A request is checked when it arrives, so an earlier plan or answer doesn't cover what has arisen since. Accepted harm isn't reported again,
-// and the routes of Marathon check nothing.
+// A request is checked when it arrives, so an earlier plan or answer doesn't cover what has arisen since. Accepted harm isn't
+// reported again, and the routes of Marathon check nothing.
 func TestConsequencesAriseAfterPlans(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)

@@ -82,8 +82,8 @@ func (m *Marathon) refuseOperation(s *framework.Session, acceptance *consequence
 	return m.refuseUnaccepted(s, acceptance, changes)
 }
 
-// deletedData returns a consequence for each app whose instances, which are given up, have volumes without a name. Instances of the same app
-// must be adjacent.
+// deletedData returns a consequence for each app that loses volumes without a name if these instances are given up. Instances of the
+// same app must be adjacent.
 func deletedData(instances []*instance) (all []*consequence.Consequence) {
 	var volumes []string
 	for n, i := range instances {

@@ -147,7 +147,7 @@ var resources = map[string]handler{
 // require a level in /.
 var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "history", "info", "moves", "operations", "overview", "plan", "plugins", "pods", "queue", "revisions", "runs", "tasks", "volumes"}
 
-// checksConsequences are Troupe's own resources for changes. Those of Marathon check consequences only for requests with calls.AcceptHeader.
+// checksConsequences are Troupe's own resources for changes. Those of Marathon check only requests with calls.AcceptHeader.
 var checksConsequences = []string{"apply", "operations", "volumes"}
 
 // All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes

@@ -77,7 +77,7 @@ func isDots(segment string) bool { return segment == "." || segment == ".." }
 var (
 	headersToService = []string{
 		"Accept", "Accept-Language", "Content-Type", "Content-Encoding", "If-Match", "If-None-Match", "If-Modified-Since", "Last-Event-Id", "Traceparent", "Tracestate",
-		"Troupe-Expect", version.Header, calls.CodeHeader,
+		"Troupe-Expect", version.Header, calls.CodeHeader, calls.AcceptHeader,
 	}
 	headersFromService = []string{
 		"Allow", "Cache-Control", "Content-Type", "Content-Encoding", "Etag", "Last-Modified", "Marathon-Deployment-Id", "Retry-After", "Vary", version.Header,

@@ -40,7 +40,8 @@ func (v View) isConfirmed(name string, msg *pb.ChangeVolume) bool {
 		return msg.WholeSet
 	}
 	set, _ := v.writingMember(name)
-	return msg.Confirmed || msg.Acceptance.Missing([]*consequence.Consequence{{Kind: consequence.LoseMajority, Subject: set.GetId()}}) == nil
+	loss := &consequence.Consequence{Kind: consequence.LoseMajority, Subject: set.GetId()}
+	return msg.Confirmed || slices.Contains(msg.Acceptance.GetKeys(), loss.Key())
 }
 
 // refuseMemberRequest checks the request that begins a restore of a member's volume.

@@ -65,13 +65,14 @@ func (v View) AddEffects(planned []*pb.PlannedChange, changes []definition.Chang
 		inherited, predecessor := v.recreationEffects(c, changes)
 		planned[n].PredecessorImage = predecessor.GetContainer().GetDocker().GetImage()
 		effects := slices.Concat(memberEffects(c), v.readOnlyEffects(c), v.hostEffects(c), v.variableEffects(c.Before, c.After), inherited,
-			copies[n], v.singleWriterEffects(c), releaseEffects(c), v.overlapEffects(c, planned[n].Restart), v.readerEffects(c), v.formerMountEffects(c))
+			copies[n], v.singleWriterEffects(c), releaseEffects(c), v.overlapEffects(c, planned[n].Restart),
+			v.readerEffects(c), v.formerMountEffects(c))
 		for _, mount := range addedMounts(c) {
 			if !slices.Contains(definition.VolumeNames(c.Before), mount.Name) {
 				effects = append(effects, v.newVolumeEffects(c, mount)...)
 			}
-			if slices.ContainsFunc(copies[n], func(e *pb.VolumeEffect) bool { return e.Name == mount.Name }) { // That text is more specific.
-				continue
+			if slices.ContainsFunc(copies[n], func(e *pb.VolumeEffect) bool { return e.Name == mount.Name }) {
+				continue // That text is more specific.
 			}
 			for _, other := range writers(c, mount) {
 				effects.shares(mount.Name, "writes to the volume %s at the same time as %s", mount.Name, other)

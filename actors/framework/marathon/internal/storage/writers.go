@@ -61,8 +61,8 @@ func (v View) outsideWriters(changes []definition.Change) func(definition.Change
 }
 
 // otherWriters returns a function that names the apps next to which an app begins to write to a volume, unless both sides share it. For a
-// volume with data, these are all apps that write to it now and will continue, whatever their programs and files. An app that returns to its
-// own volume after a deletion has none. A volume without data can be shared by the apps of one file.
+// volume with data, these are all apps that write to it now and will continue, whatever their programs and files. An app that returns to
+// its own volume after a deletion has none. A volume without data can be shared by the apps of one file.
 func (v View) otherWriters(changes []definition.Change) func(definition.Change, appdata.Mount) []string {
 	outside := v.outsideWriters(changes)
 	var users map[string][]App // read on first use, because most requests add no volume

@@ -42,7 +42,8 @@ func (p GroupPlan) withEffects(existing Existing, unlisted Unlisted) (_ GroupPla
 	for i, change := range planned.Changes {
 		p.Services[i].Warnings = nil
 		for _, effect := range change.Warnings {
-			p.Services[i].Warnings = append(p.Services[i].Warnings, VolumeEffect{effect.Name, effect.Text, effect.Kind, effect.Warning, effect.Empty})
+			warning := VolumeEffect{effect.Name, effect.Text, effect.Kind, effect.Warning, effect.Empty}
+			p.Services[i].Warnings = append(p.Services[i].Warnings, warning)
 		}
 	}
 	p.Unlisted = planned.Unlisted

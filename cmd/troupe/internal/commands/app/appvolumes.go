@@ -78,7 +78,8 @@ func orDefault(fields map[string]any, name string, value any) {
 }
 
 // confirmEffects prints the warnings for the fields of a change, and requires the user's consent to its consequences. These include
-// those of a new image, which Marathon doesn't know. It ignores errors, which the change itself reports. images are those that the change deploys, as NAME@DIGEST.
+// those of a new image, which Marathon doesn't know. It ignores errors, which the change itself reports. images are those that the
+// change deploys, as NAME@DIGEST.
 func confirmEffects(command *cobra.Command, f apps.Rollouts, fields map[string]any, images ...string) error {
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
 	if existing, err := f.App(ctx, id); err == nil {

@@ -52,7 +52,8 @@ with --accept. If the host returns, it stops its tasks when it reaches a master,
 			return cli.UsageError{Err: errors.New("--lost and --delete_data can't be used together")}
 		}
 		defer target.Announce(c.notes)()
-		r := &removal{cluster: c, user: user, lost: *lost, deleteData: *deleteData, mayLeavePaths: *copied || !*yes && terminal.IsAttended()}
+		r := &removal{cluster: c, user: user, lost: *lost, deleteData: *deleteData}
+		r.mayLeavePaths = *copied || !*yes && terminal.IsAttended()
 		if err := r.findHost(ctx, args[0]); err != nil {
 			return err
 		}

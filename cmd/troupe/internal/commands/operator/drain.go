@@ -150,7 +150,8 @@ func chooseListed(ctx context.Context, leader cli.Endpoint, words []string) ([]l
 
 // leftVolumes returns the consequences of marking agents as gone, and warns of the other volumes on them. Marathon also knows the volumes
 // on unreachable agents, which the master may not.
-func leftVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Marathons, agents []*agent) (all []*consequence.Consequence) {
+func leftVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Marathons,
+	agents []*agent) (all []*consequence.Consequence) {
 	known, err := volumes.ByAgent(ctx, marathon, leader)
 	for _, a := range agents {
 		host := hosts([]*agent{a})

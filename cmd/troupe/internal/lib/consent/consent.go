@@ -45,7 +45,7 @@ func (f *keysFlag) Set(key string) error {
 	return consequence.CheckKey(key)
 }
 
-// AcceptDeletion accepts that the data of an app, a group or a volume is deleted. A command calls it for --yes, with the ID in its argument.
+// AcceptDeletion accepts that the data of an app, a group or a volume is deleted. A command calls it for --yes, with its argument.
 func (c *Consent) AcceptDeletion(id string) { c.named = id }
 
 func (c *Consent) isNamed(one *consequence.Consequence) bool {
