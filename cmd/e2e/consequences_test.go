@@ -39,6 +39,7 @@ func writerApp(id, command, volume, more string) string {
 func harms() []harm {
 	database, renamed := writerApp("GROUP/db", "exec sleep 1000", `"name": "data"`, ""), writerApp("GROUP/db", "exec sleep 1000", `"name": "dada"`, "")
 	script := writerApp("GROUP/script", "exec tail -f /dev/null", `"name": "data"`, "")
+	members := writerApp("GROUP/db", "exec sleep 1000", `"name": "data"`, `"members": 2, "memberPolicy": {"shareHosts": true},`)
 	edit := func(button, definition string) func(*browser, func(string) string) string {
 		return func(b *browser, expand func(string) string) string {
 			b.press(button)
@@ -61,8 +62,7 @@ func harms() []harm {
 		command: []string{"apply", "--yes", "--prune", "--allow-empty", `{"id": "GROUP", "apps": []}`}, request: `{"kind": "apply", "remove": ["GROUP/db"]}`,
 		page: func(b *browser, _ func(string) string) string { b.press("Delete…"); return "Delete" }, changed: "!GROUP/db",
 	}, {
-		name: "shrunk", before: writerApp("GROUP/db", "exec sleep 1000", `"name": "data"`, `"members": 2, "unreachableStrategy": "disabled",`), instances: 2,
-		key: "lose-majority:GROUP/db", text: "removes the member db-1",
+		name: "shrunk", before: members, instances: 2, key: "lose-majority:GROUP/db", text: "removes the member db-1",
 		command: []string{"app", "scale", "GROUP/db", "1"}, request: `{"kind": "update", "definitions": [{"id": "GROUP/db", "instances": 1}]}`,
 		page: func(b *browser, _ func(string) string) string {
 			b.press("Scale…")
@@ -166,7 +166,8 @@ func (b *browser) accept(key string) {
 func TestConsequencesAreRefusedForEveryClient(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
-	c, b := startVolumeCluster(t), openBrowser(t)
+	hosttest.NeedRoot(t, "the host names of members")
+	c, b := startVolumeCluster(t, "--isolation=filesystem/linux,network/cni"), openBrowser(t)
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/"}, nil)
 	clients := map[string]func(attempt){
 		"script": attempt.fromScript, "terminal": attempt.fromTerminal, "request": attempt.fromRequest, "page": func(a attempt) { a.fromPage(b) },
@@ -249,7 +250,7 @@ func TestRemovalOfHostNamesItsVolume(t *testing.T) {
 	b.press("Drain…")
 	b.clickFirst("there is a box for the removal", "[name=gone]", "true")
 	b.press("Drain")
-	b.awaitText("The only copy of the volume /data is left behind on host1.")
+	b.awaitText("the only copy of the volume /data is left behind on host1.")
 	b.fits("consequence-host", os.Getenv("PICTURES"))
 	c.succeeds("host1 +active", "agents")
 	b.accept("leave-data:/data")

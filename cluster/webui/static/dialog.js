@@ -1,7 +1,6 @@
 // Dialogs that confirm an action.
 
 import {h} from './dom.js';
-import {capital} from './format.js';
 import {Refused, acceptance} from './request.js';
 
 /**
@@ -22,6 +21,9 @@ export function ask({title, about, fields, button, danger, wide, act}) {
     if (wrong) answer.scrollIntoView({block: 'nearest'}); // Long forms hide it.
   };
   const form = /** @type {HTMLFormElement} */ (h('form', {
+    oninput(/** @type {any} */ event) {
+      if (event.target.name !== 'accept') unaccepted.replaceChildren(); // They belong to the former values.
+    },
     async onsubmit(/** @type {Event} */ event) {
       event.preventDefault();
       /** @type {any} */ (go).disabled = true;
@@ -57,7 +59,7 @@ export function ask({title, about, fields, button, danger, wide, act}) {
 
 /** Returns a checkbox for each consequence, with which the dialog's requests accept it. @param {import('./request.js').Consequence[]} all */
 export const consequenceFields = (all) => all.map(({kind, subject, text}) =>
-  field('accept', `${capital(text)}.`, {type: 'checkbox', value: `${kind}:${subject}`, required: true}));
+  field('accept', `I accept that ${text}.`, {type: 'checkbox', value: `${kind}:${subject}`, required: true}));
 
 /** Returns an element for content that is loaded later. @param {Promise<any>} content */
 export function later(content) {
