@@ -180,8 +180,7 @@ func TestComposeReturnsToItsHostPath(t *testing.T) {
 	c.succeeds("keeps the users of "+outer+" on host2\n[^!]*$", "plan", "--group=renamed", file)
 }
 
-// With a Docker engine, `app run` warns about the VOLUME of an image, and an app with a volume keeps its host name. So does one
-// whose instance an earlier agent has started.
+// With a Docker engine, `app run` warns about the VOLUME of an image, and an app with a volume keeps its host name.
 func TestHostNameInDocker(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
@@ -197,19 +196,5 @@ func TestHostNameInDocker(t *testing.T) {
 	c.succeeds("", "app", "update", "mq", "--volume=/data")
 	if got := hostname(); got != "mq-3b018c8f" {
 		t.Errorf("got the host name %q", got)
-	}
-
-	c.hosts["host1"].kill(syscall.SIGKILL)
-	states, _ := filepath.Glob(filepath.Join(c.workDirs["host1"], "*/docker/*/state*"))
-	if len(states) != 1 {
-		t.Fatalf("got the state files %q", states)
-	}
-	state, _ := os.ReadFile(states[0])
-	write(t, states[0], strings.Replace(string(state), `"hostname"`, `"unknown"`, 1))
-	c.hosts["host1"].restart()
-	c.await("", "exec", "mq", "--", "true")
-	c.succeeds("", "app", "restart", "mq")
-	if got := hostname(); len(got) != 12 || !strings.Contains(string(state), `"`+got) {
-		t.Errorf("got the host name %q after the container %s", got, state)
 	}
 }

@@ -58,7 +58,8 @@ func TestMisbehavingTasks(t *testing.T) {
 		{"fork bomb", "bomb() { bomb | bomb & }; bomb; exec sleep 1000", "", "", memory, "Memory limit exceeded: Requested: 64MB"},
 		{"memory hog", "head -c 200000000 /dev/zero | tail; sleep 1000", "", "", memory, "Memory limit exceeded: Requested: 64MB"},
 		{"disk filler", "head -c 20000000 /dev/zero > file; exec sleep 1000", "", "", disk, "exceeds quota (8MB)"},
-		{"10 GB of output", "head -c 10000000000 /dev/zero; exec sleep 1000", "", "", disk, "exceeds quota (8MB)"},
+		// The sandbox is in memory, so faster output could reach the limit of memory before the agent has measured the files.
+		{"endless output", "while head -c 1000000 /dev/zero; do sleep 0.1; done", "", "", disk, "exceeds quota (8MB)"},
 		{"folders deeper than any path", "n=$(printf %0200d 0); for i in $(seq 50); do mkdir $n; cd -P $n; done; head -c 20000000 /dev/zero > file; exec sleep 1000",
 			"", "", disk, "exceeds quota (8MB)"},
 		{"odd names", `for n in -rf '$(reboot)' "$(printf 'a\nb')" "$(printf '\377')"; do head -c 5000000 /dev/zero > "./$n"; done; exec sleep 1000`,

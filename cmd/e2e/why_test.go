@@ -198,7 +198,7 @@ func TestWhyApp(t *testing.T) {
 	why("offers had too few CPUs\n  Request less", nil, "shop/big")
 	why("its instances fail, so the next one is delayed for ", nil, "/fragile")
 	why("ended as TASK_FAILED: Command exited with status 3", nil, "/fragile")
-	why(`"cause": "suspended"`, nil, "--json", "/idle")
+	why(`"cause": "suspended"`, nil, "--output=json", "/idle")
 	why("app /web: 1 of 1 instances are running.\n", nil, "/web")
 	why("App '/none' does not exist", nil, "/none")
 	why("app /fragile: ", nil, "fragile") // Its tasks have this name, too.

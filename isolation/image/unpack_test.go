@@ -87,11 +87,11 @@ func TestInvalidLayers(t *testing.T) {
 	strange := imagetest.File("strange", "")
 	strange.Typeflag = 'Z'
 	for want, entries := range map[string][]*imagetest.Entry{
-		"../out: path is outside the image":         {imagetest.File("../out", "")},
-		"a/file: too many levels of symbolic links": loop,
-		"file/below: not a directory":               {imagetest.File("file", ""), imagetest.File("file/below", "")},
-		"d/.wh.: invalid whiteout":                  {imagetest.File("d/.wh.", "")},
-		`strange: unsupported file type 'Z'`:        {strange},
+		`"../out": path is outside the image`:         {imagetest.File("../out", "")},
+		`"a/file": too many levels of symbolic links`: loop,
+		`"file/below": not a directory`:               {imagetest.File("file", ""), imagetest.File("file/below", "")},
+		`"d/.wh.": invalid whiteout`:                  {imagetest.File("d/.wh.", "")},
+		`"strange": unsupported file type 'Z'`:        {strange},
 	} {
 		if _, err := unpacked(t, entries...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q", err, want)
