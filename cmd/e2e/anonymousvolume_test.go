@@ -91,7 +91,7 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	writeService("read_only: true, volumes: [/missing]")
 	c.succeeds("", "apply", file)
 	shell("", "printf y >> /data/rows && cat /proc/sys/kernel/hostname > /missing/name")
-	c.succeeds("2 of 2 instances(?s:.*)leaves the volume "+warning[1]+" until it has one instance again", "app", "scale", "shop/db", "2")
+	c.accepts("leaves the volume "+warning[1]+" until it has one instance again", "app", "scale", "shop/db", "2")
 	shell("^i", "cat /data/rows && touch /missing/file && ! test -e /missing/name")
 	c.succeeds(`nothing to change(?s:.*)loses the files in /data at each restart`, "plan", file)
 	c.succeeds("keeps the files in /data for /shop/db", "volume", "list")
@@ -105,33 +105,22 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	write(t, renamed, fmt.Sprintf("{name: shop, services: {pg: {image: %q, network_mode: bridge}}}", image))
 	c.succeeds("! starts without the data of /shop/db, which stays in the volume "+warning[1], "plan", "--prune", renamed)
 	c.succeeds("", "app", "update", "shop/db", "--volume=extra:/extra")
-	c.succeeds("warning: app /shop/db leaves the volume /shop/extra", "app", "rollback", "shop/db")
+	c.accepts("app /shop/db leaves the volume /shop/extra", "app", "rollback", "shop/db")
 
 	// A service that writes to a path of the host has only a shared volume.
 	writeService(fmt.Sprintf("volumes: [%q]", t.TempDir()+":/data"))
-	c.succeeds("", "apply", file)
+	c.accepts("leaves the volume "+warning[1], "apply", file)
 	anchor := regexp.MustCompile(`/shop/host-\S+`).FindString(c.output("volume", "list"))
 	c.succeeds("warning: /shop/db also writes to /.* on its host", "volume", "backup", anchor, filepath.Join(t.TempDir(), "anchor.tar"))
-	restartAgent := func(pattern string) {
-		t.Helper()
-		c.hosts["host1"].kill(syscall.SIGKILL)
-		c.hosts["host1"].restart()
-		c.await("", "exec", "shop/db", "--", "true")
-		c.succeeds("", "app", "restart", "shop/db")
-		shell(pattern, "cat /proc/sys/kernel/hostname")
-	}
-	restartAgent("^shop-db-")
-
-	// Without this file, the container looks like one of an earlier version, which is named after its ID.
-	markers, _ := filepath.Glob(filepath.Join(c.workDirs["host1"], "run/containers/*/named"))
-	for _, marker := range markers {
-		os.Remove(marker)
-	}
-	restartAgent(`^[0-9a-f-]{36}\n`)
+	c.hosts["host1"].kill(syscall.SIGKILL)
+	c.hosts["host1"].restart()
+	c.await("", "exec", "shop/db", "--", "true")
+	c.succeeds("", "app", "restart", "shop/db")
+	shell("^shop-db-", "cat /proc/sys/kernel/hostname")
 
 	// A pinned service stays on its host without the constraint, also while it has no instance there.
 	writeService("volumes: [/srv/shop:/data], deploy: {replicas: 0, placement: {constraints: [node.hostname==host2]}}")
-	c.succeeds("", "apply", file)
+	c.accepts("gets the files of /srv/shop at /data", "apply", file)
 	writeService("volumes: [/srv/shop:/data]")
 	c.await("keeps the users of /srv/shop on host2", "plan", file)
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -256,4 +257,17 @@ func TestRemovalOfHostNamesItsVolume(t *testing.T) {
 	b.accept("leave-data:/data")
 	b.press("Drain")
 	c.await("/data +unavailable", "volume", "list")
+}
+
+var acceptFlags = regexp.MustCompile(`repeat the command with (--accept=.*)`)
+
+// accepts expects that a command is refused because of a consequence that matches the pattern, and repeats it with the flags that it prints.
+func (c *volumeCluster) accepts(pattern string, args ...string) {
+	c.t.Helper()
+	got := troupe(c.t, append([]string{"MESOS_MASTER=" + c.master.address}, c.env...), args...)
+	needed := acceptFlags.FindStringSubmatch(got.stderr)
+	if got.status != cli.StatusRefused || needed == nil || !regexp.MustCompile(pattern).MatchString(got.stderr) {
+		c.t.Fatalf("troupe %q: %v\nwant the consequence %q", args, got, pattern)
+	}
+	c.succeeds("", append(args, strings.Fields(needed[1])...)...)
 }

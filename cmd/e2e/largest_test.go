@@ -16,9 +16,11 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/consequence"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
 
@@ -203,7 +205,8 @@ func (c *flooded) reset(t *testing.T) {
 	}
 	c.marathon.request("GET", "/v2/volumes", "", ok, &volumes)
 	for _, volume := range volumes.Volumes {
-		c.ask(t, "ops", "DELETE", c.marathon.address+"/v2/volumes"+volume.ID, "")
+		deleting := rest.Accepting(t.Context(), &consequence.Acceptance{Keys: []string{consequence.DeleteData + ":" + volume.ID}})
+		rest.Client{HTTP: c.marathon.client, URL: "http://" + c.marathon.address}.Call(deleting, "DELETE", "/v2/volumes"+volume.ID, nil, nil)
 	}
 	c.ask(t, "ops", "DELETE", c.marathon.address+"/v2/groups/shop?force=true", "")
 	small := strings.Replace(fmt.Sprintf(confinedApp, "/shop/small", "a"), "{", `{"cpus": 1000, `, 1)

@@ -117,10 +117,10 @@ func TestMembers(t *testing.T) {
 	b.awaitText("Members 4", "db-3\tstopped", "/shop/db-3")
 	b.press("Scale…")
 	b.await("all members would start", "document.querySelector('dialog [name=instances]').value === '4'")
-	c.expect(1, "no healthy majority (0 of 4 members)", "volume restore shop/db-1 --empty")
-	c.expect(0, "generation 3", "volume restore shop/db-1 --empty --yes")
+	c.expect(5, "no healthy majority (0 of 4 members)", "volume restore shop/db-1 --empty")
+	c.expect(0, "generation 3", "volume restore shop/db-1 --empty --accept=lose-majority:/shop/db")
 
 	// The volume of a removed member is emptied, too.
-	c.expect(0, "", "app scale shop/db 3")
+	c.expect(0, "", "app scale shop/db 3 --accept=lose-majority:/shop/db")
 	c.expect(0, "return to all of /shop/db-0@2, /shop/db-1@3, /shop/db-2@2, /shop/db-3@3", "volume restore shop/db-1 --whole_set "+archive)
 }

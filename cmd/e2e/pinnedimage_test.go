@@ -291,13 +291,13 @@ func TestComposeVolumesFollowDigest(t *testing.T) {
 
 	// Each command that deploys a new digest warns of the moved data.
 	const moved = "may start without its data: the new image declares a VOLUME at "
-	p.succeeds("warning: app /b/db "+moved+"/three", "app", "restart", "--pull", "b/db")
+	p.accepts("app /b/db "+moved+"/three", "app", "restart", "--pull", "b/db")
 	p.succeeds("", "app", "run", "plain", "--volume=/three", "--file="+writeTemporary(t, fmt.Appendf(nil,
 		`{"args": ["sleep", "999"], "cpus": 0.1, "portDefinitions": [], "taskKillGracePeriodSeconds": 0.01, %s, "container": {"type": "DOCKER", "docker": {"image": %q}}}`, startedOnce, image)))
 	p.push("db", "BUILD=4", "/four")
-	p.succeeds(moved+"/four", "app", "restart", "plain")
+	p.accepts(moved+"/four", "app", "restart", "plain")
 	p.push("db", "BUILD=5", "/five")
-	p.succeeds(moved+"/five", "app", "update", "plain", "--mem=64")
+	p.accepts(moved+"/five", "app", "update", "plain", "--mem=64")
 
 	p.registryDown.Store(true)
 	p.succeeds("volume /d/db-five-", "apply", project("d", ""))

@@ -47,7 +47,9 @@ func TestVolumesMove(t *testing.T) {
 	quota("")
 	c.succeeds(`SNAPSHOT\n(\S+ +ready +host1 .*\n){4}$`, "volume", "list")
 
-	c.succeeds("/shop/data: moving from host1 to host2", "volume", "move", "shop/data", "--host=host2", "--detach")
+	const leavesExports = "--accept=leave-data:/srv/exports"
+	c.fails("the job export also writes to /srv/exports(?s:.*)"+leavesExports, "volume", "move", "shop/data", "--yes")
+	c.succeeds("/shop/data: moving from host1 to host2", "volume", "move", "shop/data", "--host=host2", "--detach", leavesExports)
 	c.await(`"text": "stopping /shop/db"`, "volume", "list", "-o", "json")
 	c.marathon.request("POST", "/v2/volumes/shop/data::restore?online=true", "{}", http.StatusConflict, nil)
 	c.hosts["host2"].kill(syscall.SIGKILL)
@@ -60,14 +62,14 @@ func TestVolumesMove(t *testing.T) {
 	if err := os.Remove(gate); err != nil {
 		t.Fatal(err)
 	}
-	c.succeeds("moving", "volume", "move", "shop/log", "--detach")
-	c.succeeds("moving", "volume", "move", "shop/data", "--detach") // It is the same move.
+	c.succeeds("moving", "volume", "move", "shop/log", "--detach", leavesExports)
+	c.succeeds("moving", "volume", "move", "shop/data", "--detach", leavesExports) // It is the same move.
 	write(t, gate, "")
-	c.succeeds("", "volume", "move", "shop/data", "--host=host2")
+	c.succeeds("", "volume", "move", "shop/data", "--host=host2", leavesExports)
 	rows("ajbabk(aj|ja)")
 	c.succeeds("killed: Stopped for the move of the volume /shop/", "job", "history", "dump")
 	c.succeeds(`/shop/data@1 +replaced +host1 .*\n/shop/data@2 +abandoned +host2 .*\n/shop/data +ready +host2 (?s:.*)/shop/dumps +ready +host2 (?s:.*)/shop/log +ready +host2`, "volume", "list")
-	c.succeeds("^/shop/data: already on host2\n", "volume", "move", "shop/data", "--host=host2")
-	c.succeeds("(?s)ready on host1, generation 4.*/shop/data@3 on host2 is kept.*/shop/db: .* 1 of 1", "volume", "move", "shop/data")
+	c.succeeds("^/shop/data: already on host2\n", "volume", "move", "shop/data", "--host=host2", leavesExports)
+	c.succeeds("(?s)ready on host1, generation 4.*/shop/data@3 on host2 is kept.*/shop/db: .* 1 of 1", "volume", "move", "shop/data", leavesExports)
 	rows("ajbabk(aj|ja)bk(aj|ja)")
 }
