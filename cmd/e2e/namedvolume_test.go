@@ -590,13 +590,13 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	c.succeeds(`creates the volume /shop/db, .* \(the app /shop/db has the volume /shop/data\)`, "volume", "restore", "shop/db", "--empty")
 	c.succeeds("", "volume", "delete", "shop/db", "--yes")
 	for question, args := range map[string][]string{
-		"although this is an archive of /shop/data, not of /other?":                {"volume", "restore", "other", archive},
-		"which is an archive of /shop/data?":                                       {"volume", "backup", "spare", archive},
-		"which is no archive of a volume?":                                         {"volume", "backup", "spare", group},
-		"app /shop/own loses its volumes and their data: files on host":           {"app", "delete", "shop/own"},
+		"although this is an archive of /shop/data, not of /other?":       {"volume", "restore", "other", archive},
+		"which is an archive of /shop/data?":                              {"volume", "backup", "spare", archive},
+		"which is no archive of a volume?":                                {"volume", "backup", "spare", group},
+		"app /shop/own loses its volumes and their data: files on host":   {"app", "delete", "shop/own"},
 		"! app /shop/own loses its volumes and their data: files on host": {"apply", "--prune", group},
-		"app /shop/db leaves the volume /shop/data, which has data":                {"app", "update", "shop/db", "--volume=dada:files"},
-		"the volume /spare on host1 is deleted with all its data":                                 {"volume", "delete", "spare"},
+		"app /shop/db leaves the volume /shop/data, which has data":       {"app", "update", "shop/db", "--volume=dada:files"},
+		"the volume /spare on host1 is deleted with all its data":         {"volume", "delete", "spare"},
 	} {
 		p := sitDown(t, append(args, master)...)
 		p.sees(question)

@@ -75,7 +75,7 @@ type VolumeSettings struct {
 	Size  int64  `json:"size"` // in MB
 	Empty bool   `json:"empty"`
 	// Only for the volumes of members.
-	WholeSet  bool `json:"wholeSet,omitempty"`
+	WholeSet bool `json:"wholeSet,omitempty"`
 }
 
 // Volumes returns all generations of the named volumes.
