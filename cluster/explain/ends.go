@@ -1,12 +1,20 @@
 package explain
 
-import mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+import (
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
+)
 
 // end describes why a task ended: an identifier for programs, a text for users, and advice.
 type end struct{ word, text, advice string }
 
 // lookAtOutput is the advice for failed commands, because most of them print the cause.
 const lookAtOutput = "Show its output: troupe cat TASK stderr"
+
+// outputSteps returns that advice as steps.
+func outputSteps(task string) []*reason.Step {
+	return []*reason.Step{{Text: "Show its output", Action: reason.TaskFile, Arguments: []string{task, "stderr"}}}
+}
 
 // ends maps the reason of a task's last status to its description. For other reasons, states applies.
 var ends = map[mesos.TaskStatus_Reason]end{

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -66,6 +67,10 @@ type Reason struct {
 	Text   string  `json:"text"`
 	Values []Value `json:"values,omitempty"`
 	Advice string  `json:"advice,omitempty"`
+	// Next contains the steps whose command lines are in Advice.
+	Next []*reason.Step `json:"next,omitempty"`
+	// Subject is the app or member that a reason of Marathon is about.
+	Subject string `json:"subject,omitempty"`
 	// Agents, Frameworks and Tasks are the numbers of affected objects.
 	Agents     int `json:"agents,omitempty"`
 	Frameworks int `json:"frameworks,omitempty"`
@@ -84,9 +89,17 @@ const AddRoom = "Request less, or add larger agents."
 
 // Because adds a reason and returns it, so that the caller can set more fields.
 func (e *Explanation) Because(cause, text, advice string) *Reason {
-	reason := &Reason{Cause: cause, Text: text, Advice: advice}
-	e.Reasons = append(e.Reasons, reason)
-	return reason
+	one := &Reason{Cause: cause, Text: text, Advice: advice}
+	e.Reasons = append(e.Reasons, one)
+	return one
+}
+
+// Add adds the reasons of a framework.
+func (e *Explanation) Add(reasons ...*reason.Reason) {
+	for _, from := range reasons {
+		one := e.Because(from.Code, from.Text, from.Instructions())
+		one.Subject, one.Next, one.Task, one.Until = from.Subject, from.Next, from.TaskId, from.Until
+	}
 }
 
 // maxExplanations limits the number of explanations for a name that many objects have.

@@ -147,6 +147,9 @@ func (s *snapshot) obstacle(task *view.Task) *Reason {
 		Cause: why.word, Text: why.text, Advice: strings.ReplaceAll(why.advice, "TASK", id),
 		Tasks: 1, Task: id, Framework: task.GetFrameworkId().GetValue(), Agent: task.GetAgentId().GetValue(),
 	}
+	if why.advice == lookAtOutput {
+		reason.Next = outputSteps(id)
+	}
 	if message := text.FirstLine(status.GetMessage()); message != "" {
 		reason.Text += ": " + message
 	}

@@ -519,7 +519,7 @@ func TestComposeFailureWithoutRestart(t *testing.T) {
 	p.succeeds("", "apply", p.with(services, ""))
 	p.fails("(?s)/shop/load: failed.*can't open", "apply", p.with(services, tool))
 	p.fails("(?s)/shop/load: failed.*troupe app start /shop/load", "apply", p.with(services, tool))
-	p.succeeds("/shop/load +0/1 .*failing", "app", "list")
+	p.succeeds("/shop/load +0/1 .*down: its restart policy", "app", "list")
 	p.succeeds("(?s)restart policy.*troupe app start /shop/load", "why", "shop/load")
 	p.succeeds("^1 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
 	p.fails("/shop/load: failed", "app", "start", "shop/load")
@@ -568,7 +568,7 @@ func TestComposeRollbackKeepsUnchangedService(t *testing.T) {
 	p.succeeds("", "apply", p.with(services, 998, 1, check))
 	p.succeeds("", "apply", p.with(services, 998, 2, check))
 	p.succeeds("", "exec", "shop/db", "--", "touch", "/data/crash")
-	p.await("/shop/api +0/1 .*failing", "app", "list")
+	p.await("/shop/api +0/1 .*down: its restart policy", "app", "list")
 	p.fails("(?s)/shop/api: failed.*keeps its version", "apply", "--rollback", p.with(services, 999, 2, check))
 	p.succeeds("exit 2", "app", "show", "shop/api", "-o", "json")
 }

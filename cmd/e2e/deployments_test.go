@@ -86,7 +86,7 @@ func TestReleasesAndCanaries(t *testing.T) {
 	expect(6, "a canary of /shop/web ended: Command exited with status 2\n  > bad config", "apply", file)
 	unchanged()
 	define("4", "true", serve)
-	expect(0, "canaries ready, waiting for promotion. Continue with `troupe app promote /shop/web`", "apply", file)
+	expect(0, "canaries ready, waiting for promotion. Promote the canaries: troupe app promote /shop/web", "apply", file)
 	expect(0, "canary: shop_web.instance-", "app", "show", "/shop/web")
 	expect(0, "troupe app promote /shop/web", "why", "/shop/web")
 	expect(0, "running, 2 of 2", "app", "cancel", "/shop/web")
@@ -131,23 +131,23 @@ func TestCanariesInWebUI(t *testing.T) {
 	first := settled(t, marathon, "/web", 1).taskIDs()
 	b.must("Page.navigate", map[string]any{"url": "http://" + marathon.address + "/#/apps/web"}, nil)
 	put(http.StatusOK, "exec sleep 2000", "echo '<i>'; exit 1")
-	b.awaitText("The last deployment was aborted", "Releases and one-off commands", "echo '<i>'; exit 1")
+	b.awaitText("Its last deployment was aborted", "Releases and one-off commands", "echo '<i>'; exit 1")
 	settled(t, marathon, "/web", 1)
 
 	put(http.StatusOK, "exec sleep 3000", "true")
-	b.awaitText("1 of 1 canaries of /web ready", "try canaries of /web")
+	b.awaitText("Canaries ready, waiting for promotion", "try canaries of /web")
 	b.fits("marathon-canary", os.Getenv("PICTURES"))
 	b.press("Abort…")
 	b.press("Abort")
 	b.awaitGone("Running deployments")
-	b.awaitGone("1 of 1 canaries")
+	b.awaitGone("Canaries ready")
 	if now := settled(t, marathon, "/web", 1).taskIDs(); !slices.Equal(now, first) {
 		t.Errorf("after the abort, got the tasks %v, want %v", now, first)
 	}
 
 	put(http.StatusOK, "exec sleep 4000", "true")
-	b.awaitText("1 of 1 canaries of /web ready")
-	b.press("Promote…")
+	b.awaitText("Canaries ready, waiting for promotion")
+	b.press("Promote the canaries…")
 	b.press("Promote")
 	if now := settled(t, marathon, "/web", 1).taskIDs(); slices.Equal(now, first) {
 		t.Errorf("after the promotion, the old task %v still runs", now)

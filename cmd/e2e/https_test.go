@@ -585,7 +585,7 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	e.await(`traffic of version .*: 5 requests, 0 errors.*traffic of the canary: 5 requests, 0 errors \(0.0%\), median [1-9]`, "why", "/shop/admin")
+	e.await(`traffic of version .*: 5 requests, 0 errors.*\n- traffic of the canary: 5 requests, 0 errors \(0.0%\), median [1-9]`, "why", "/shop/admin")
 	if metrics, _ := bodyOrError(http.Get("http://" + lb.address + "/metrics")); strings.Count(metrics, `troupe_lb_version_requests_total{app="/shop/admin"`) != 2 {
 		t.Errorf("metrics: %s", metrics)
 	}

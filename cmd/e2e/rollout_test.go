@@ -49,7 +49,7 @@ func TestFailedUpdates(t *testing.T) {
 		}
 	}
 	serving("after a bad update")
-	app(0, "rollout: failed, because new instances keep failing; version ", "show", "web")
+	app(0, "its rollout has failed, because new instances keep failing; version ", "show", "web")
 	app(6, "Restored version", "update", "web", "--command=exit 2", "--rollback")
 	serving("after a rollback")
 	if after := settled(t, marathon, "/web", 3); !slices.Equal(after.taskIDs(), before) {

@@ -49,7 +49,7 @@ func TestMarathonWebUI(t *testing.T) {
 	changes := []string{"cpus 0.1 → 1000", "env.DB_PASSWORD *** → *** (changed)"}
 	b.awaitText(append(changes, "2 instances are replaced.")...)
 	b.press("Deploy")
-	b.awaitText(append(changes, "waiting to be launched", "offers had too few CPUs", "deploying", "Running deployments", "worked")...)
+	b.awaitText(append(changes, " to be launched", "offers had too few CPUs", "deploying", "Running deployments", "worked")...)
 	b.awaitGone("-secret")
 	b.press("Scale…")
 	if b.eval("document.querySelector('dialog [name=force]').checked") != "true" {
@@ -57,7 +57,7 @@ func TestMarathonWebUI(t *testing.T) {
 	}
 	b.key("Escape", 27)
 	b.visit("#/deployments")
-	b.awaitText("of /shop/web are waiting to be launched", "offers had too few CPUs")
+	b.awaitText("/shop/web: 2 of 2 instances are running, and 2 wait to be launched", "offers had too few CPUs")
 	b.press("Roll back…")
 	b.awaitText("/shop/web", "cpus 1000 → 0.1")
 	b.press("Roll back")

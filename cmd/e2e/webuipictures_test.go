@@ -103,7 +103,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"agent-own", address(1) + "/", "Active tasks"},
 		{"marathon", marathon.address + "/", "All apps 3"},
 		{"marathon-app", marathon.address + "/#/apps/shop/web", "Instances 4"},
-		{"marathon-waiting", marathon.address + "/#/apps/reports/nightly", "waiting to be launched"},
+		{"marathon-waiting", marathon.address + "/#/apps/reports/nightly", " to be launched"},
 		{"webui", master.address + "/#/", "no agent has enough free CPUs"},
 		{"problems", master.address + "/#/problems", "no agent has enough free CPUs"},
 		{"marathon-deployments", marathon.address + "/#/deployments", "Running deployments 1"},

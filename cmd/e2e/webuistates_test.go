@@ -86,7 +86,7 @@ func TestNextSteps(t *testing.T) {
 	marathon.request("POST", "/v2/apps", `{"id": "/shop/broken", "cmd": "exit 3", "cpus": 0.1, "mem": 32, "backoffSeconds": 0}`, 201, nil)
 	b.must("Page.navigate", home, nil)
 	b.click("Open app /shop/stuck")
-	b.awaitText("App /shop/stuck", "waiting to be launched", "offers had too few CPUs")
+	b.awaitText("App /shop/stuck", " to be launched", "offers had too few CPUs")
 	b.must("Page.navigate", home, nil)
 	b.click("Open app /shop/broken")
 	b.awaitText("App /shop/broken", "Command exited with status 3")

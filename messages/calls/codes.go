@@ -20,6 +20,8 @@ const (
 	CodeNotFound = "not_found"
 	// CodeNotCreated means that an app doesn't exist because its first deployment was aborted.
 	CodeNotCreated = "not_created"
+	// CodeNoCommand means that the definition of an app has neither a command nor a container.
+	CodeNoCommand = "no_command"
 	// CodeTokenExpired means that the credential is a token that has expired.
 	CodeTokenExpired = "token_expired"
 	// CodeRegistryDenied means that a registry of images has refused the credentials of an agent, or demanded some.

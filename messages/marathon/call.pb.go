@@ -292,7 +292,10 @@ type FindApps struct {
 	// Only the apps with a route for this name or for its wildcard, with their domains.
 	Domain string `protobuf:"bytes,6,opt,name=domain" json:"domain,omitempty"`
 	// Instead of apps, return the images of the Compose project with this group.
-	Project       string        `protobuf:"bytes,7,opt,name=project" json:"project,omitempty"`
+	Project string `protobuf:"bytes,7,opt,name=project" json:"project,omitempty"`
+	// Return the states of the apps. The second also returns their diagnoses.
+	WithState     bool          `protobuf:"varint,70,opt,name=with_state,json=withState" json:"with_state,omitempty"`
+	WithDiagnosis bool          `protobuf:"varint,71,opt,name=with_diagnosis,json=withDiagnosis" json:"with_diagnosis,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -375,6 +378,20 @@ func (x *FindApps) GetProject() string {
 		return x.Project
 	}
 	return ""
+}
+
+func (x *FindApps) GetWithState() bool {
+	if x != nil {
+		return x.WithState
+	}
+	return false
+}
+
+func (x *FindApps) GetWithDiagnosis() bool {
+	if x != nil {
+		return x.WithDiagnosis
+	}
+	return false
 }
 
 func (x *FindApps) GetCaller() *local.Caller {
@@ -461,7 +478,7 @@ type AppStatus struct {
 	Readiness []*ReadinessCheckResult `protobuf:"bytes,9,rep,name=readiness" json:"readiness,omitempty"`
 	// Only for pods.
 	Instances []*InstanceRecord `protobuf:"bytes,10,rep,name=instances" json:"instances,omitempty"`
-	// Of one app that was asked for by its id. In a list, of the apps that have a deployment and a failure, or abandoned instances.
+	// Of one app that was asked for by its id. In a list, of the apps whose state or diagnosis depends on it.
 	Rollout *Rollout `protobuf:"bytes,11,opt,name=rollout" json:"rollout,omitempty"`
 	// Of one app that was asked for by its id.
 	Domains []*DomainStatus `protobuf:"bytes,58,rep,name=domains" json:"domains,omitempty"`
@@ -477,6 +494,9 @@ type AppStatus struct {
 	Images *Images `protobuf:"bytes,13,opt,name=images" json:"images,omitempty"`
 	// Of one app that was asked for by its id: the volumes with its data that it doesn't use, and what to do.
 	UnusedVolumes []string `protobuf:"bytes,14,rep,name=unused_volumes,json=unusedVolumes" json:"unused_volumes,omitempty"`
+	// Only on request: a constant of package appstate, and the reasons for it.
+	State         string     `protobuf:"bytes,70,opt,name=state" json:"state,omitempty"`
+	Diagnosis     *Diagnosis `protobuf:"bytes,71,opt,name=diagnosis" json:"diagnosis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -640,6 +660,20 @@ func (x *AppStatus) GetImages() *Images {
 func (x *AppStatus) GetUnusedVolumes() []string {
 	if x != nil {
 		return x.UnusedVolumes
+	}
+	return nil
+}
+
+func (x *AppStatus) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *AppStatus) GetDiagnosis() *Diagnosis {
+	if x != nil {
+		return x.Diagnosis
 	}
 	return nil
 }
@@ -3555,7 +3589,7 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x16marathon/rollout.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\xea\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x18marathon/diagnosis.proto\x1a\x16marathon/scaling.proto\x1a\x16marathon/rollout.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\xea\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
@@ -3565,7 +3599,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fconsequences\x18\x06 \x03(\v2\x1f.troupe.consequence.ConsequenceR\fconsequences\"5\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
-	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xde\x01\n" +
+	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xa4\x02\n" +
 	"\bFindApps\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -3573,7 +3607,10 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05as_of\x18\x04 \x01(\tR\x04asOf\x12#\n" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12\x16\n" +
 	"\x06domain\x18\x06 \x01(\tR\x06domain\x12\x18\n" +
-	"\aproject\x18\a \x01(\tR\aproject\x12,\n" +
+	"\aproject\x18\a \x01(\tR\aproject\x12\x1d\n" +
+	"\n" +
+	"with_state\x18F \x01(\bR\twithState\x12%\n" +
+	"\x0ewith_diagnosis\x18G \x01(\bR\rwithDiagnosis\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x8b\x02\n" +
 	"\tAppsFound\x12.\n" +
 	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\x12>\n" +
@@ -3581,7 +3618,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fbuilt_images\x18\x03 \x03(\v2+.troupe.marathon.AppsFound.BuiltImagesEntryR\vbuiltImages\x1a>\n" +
 	"\x10BuiltImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\a\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -3602,7 +3639,9 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\x12\x1a\n" +
 	"\bfinished\x18\f \x01(\x05R\bfinished\x12/\n" +
 	"\x06images\x18\r \x01(\v2\x17.troupe.marathon.ImagesR\x06images\x12%\n" +
-	"\x0eunused_volumes\x18\x0e \x03(\tR\runusedVolumes\"\x1e\n" +
+	"\x0eunused_volumes\x18\x0e \x03(\tR\runusedVolumes\x12\x14\n" +
+	"\x05state\x18F \x01(\tR\x05state\x128\n" +
+	"\tdiagnosis\x18G \x01(\v2\x1a.troupe.marathon.DiagnosisR\tdiagnosis\"\x1e\n" +
 	"\x06Images\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"V\n" +
 	"\fServiceNames\x12\x18\n" +
@@ -3938,16 +3977,17 @@ var file_marathon_call_proto_goTypes = []any{
 	(*ReadinessCheckResult)(nil),    // 62: troupe.marathon.ReadinessCheckResult
 	(*InstanceRecord)(nil),          // 63: troupe.marathon.InstanceRecord
 	(*DomainStatus)(nil),            // 64: troupe.marathon.DomainStatus
-	(*Run)(nil),                     // 65: troupe.marathon.Run
-	(*Abort)(nil),                   // 66: troupe.marathon.Abort
-	(RolloutRecord_Phase)(0),        // 67: troupe.marathon.RolloutRecord.Phase
-	(RolloutRecord_Reason)(0),       // 68: troupe.marathon.RolloutRecord.Reason
-	(*Slots)(nil),                   // 69: troupe.marathon.Slots
-	(*VersionTraffic)(nil),          // 70: troupe.marathon.VersionTraffic
-	(*durationpb.Duration)(nil),     // 71: google.protobuf.Duration
-	(*consequence.Acceptance)(nil),  // 72: troupe.consequence.Acceptance
-	(*Deployment)(nil),              // 73: troupe.marathon.Deployment
-	(*v1.Offer)(nil),                // 74: mesos.v1.Offer
+	(*Diagnosis)(nil),               // 65: troupe.marathon.Diagnosis
+	(*Run)(nil),                     // 66: troupe.marathon.Run
+	(*Abort)(nil),                   // 67: troupe.marathon.Abort
+	(RolloutRecord_Phase)(0),        // 68: troupe.marathon.RolloutRecord.Phase
+	(RolloutRecord_Reason)(0),       // 69: troupe.marathon.RolloutRecord.Reason
+	(*Slots)(nil),                   // 70: troupe.marathon.Slots
+	(*VersionTraffic)(nil),          // 71: troupe.marathon.VersionTraffic
+	(*durationpb.Duration)(nil),     // 72: google.protobuf.Duration
+	(*consequence.Acceptance)(nil),  // 73: troupe.consequence.Acceptance
+	(*Deployment)(nil),              // 74: troupe.marathon.Deployment
+	(*v1.Offer)(nil),                // 75: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	3,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
@@ -3966,62 +4006,63 @@ var file_marathon_call_proto_depIdxs = []int32{
 	64, // 13: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
 	8,  // 14: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
 	7,  // 15: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
-	65, // 16: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	12, // 17: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	66, // 18: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	10, // 19: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	67, // 20: troupe.marathon.Rollout.phase:type_name -> troupe.marathon.RolloutRecord.Phase
-	68, // 21: troupe.marathon.Rollout.reason:type_name -> troupe.marathon.RolloutRecord.Reason
-	69, // 22: troupe.marathon.Rollout.held:type_name -> troupe.marathon.Slots
-	70, // 23: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
-	57, // 24: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	58, // 25: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	52, // 26: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	53, // 27: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
-	16, // 28: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	71, // 29: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	57, // 30: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	72, // 31: troupe.marathon.ChangeApps.acceptance:type_name -> troupe.consequence.Acceptance
-	58, // 32: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 33: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	20, // 34: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	18, // 35: troupe.marathon.AppsPlanned.unlisted:type_name -> troupe.marathon.UnlistedApp
-	19, // 36: troupe.marathon.UnlistedApp.successors:type_name -> troupe.marathon.Successor
-	1,  // 37: troupe.marathon.Successor.resource:type_name -> troupe.marathon.Successor.Resource
-	58, // 38: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	58, // 39: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	21, // 40: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	21, // 41: troupe.marathon.PlannedChange.warnings:type_name -> troupe.marathon.VolumeEffect
-	6,  // 42: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	57, // 43: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	72, // 44: troupe.marathon.KillTasks.acceptance:type_name -> troupe.consequence.Acceptance
-	59, // 45: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	63, // 46: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	57, // 47: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	73, // 48: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	66, // 49: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	57, // 50: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	71, // 51: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	57, // 52: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	72, // 53: troupe.marathon.CancelDeployment.acceptance:type_name -> troupe.consequence.Acceptance
-	57, // 54: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	32, // 55: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	58, // 56: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	34, // 57: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	33, // 58: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	74, // 59: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	57, // 60: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	57, // 61: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
-	64, // 62: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
-	57, // 63: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	54, // 64: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	55, // 65: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	7,  // 66: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	65, // 16: troupe.marathon.AppStatus.diagnosis:type_name -> troupe.marathon.Diagnosis
+	66, // 17: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	12, // 18: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	67, // 19: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	10, // 20: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
+	68, // 21: troupe.marathon.Rollout.phase:type_name -> troupe.marathon.RolloutRecord.Phase
+	69, // 22: troupe.marathon.Rollout.reason:type_name -> troupe.marathon.RolloutRecord.Reason
+	70, // 23: troupe.marathon.Rollout.held:type_name -> troupe.marathon.Slots
+	71, // 24: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
+	57, // 25: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	58, // 26: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	52, // 27: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	53, // 28: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	16, // 29: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	72, // 30: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	57, // 31: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	73, // 32: troupe.marathon.ChangeApps.acceptance:type_name -> troupe.consequence.Acceptance
+	58, // 33: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 34: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	20, // 35: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	18, // 36: troupe.marathon.AppsPlanned.unlisted:type_name -> troupe.marathon.UnlistedApp
+	19, // 37: troupe.marathon.UnlistedApp.successors:type_name -> troupe.marathon.Successor
+	1,  // 38: troupe.marathon.Successor.resource:type_name -> troupe.marathon.Successor.Resource
+	58, // 39: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	58, // 40: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	21, // 41: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	21, // 42: troupe.marathon.PlannedChange.warnings:type_name -> troupe.marathon.VolumeEffect
+	6,  // 43: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	57, // 44: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	73, // 45: troupe.marathon.KillTasks.acceptance:type_name -> troupe.consequence.Acceptance
+	59, // 46: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	63, // 47: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	57, // 48: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	74, // 49: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	67, // 50: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	57, // 51: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	72, // 52: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	57, // 53: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	73, // 54: troupe.marathon.CancelDeployment.acceptance:type_name -> troupe.consequence.Acceptance
+	57, // 55: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	32, // 56: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	58, // 57: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	34, // 58: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	33, // 59: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	75, // 60: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	57, // 61: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	57, // 62: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	64, // 63: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	57, // 64: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	54, // 65: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	55, // 66: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	7,  // 67: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -4031,6 +4072,7 @@ func file_marathon_call_proto_init() {
 	}
 	file_marathon_app_proto_init()
 	file_marathon_deployment_proto_init()
+	file_marathon_diagnosis_proto_init()
 	file_marathon_scaling_proto_init()
 	file_marathon_rollout_proto_init()
 	file_marathon_route_proto_init()

@@ -173,3 +173,16 @@ func FormatMesosSize(bytes uint64) string {
 	}
 	return fmt.Sprintf("%dMB", bytes>>20)
 }
+
+// FormatAge returns a duration in its largest unit, such as 3d.
+func FormatAge(age time.Duration) string {
+	switch {
+	case age < time.Minute:
+		return strconv.Itoa(max(0, int(age.Seconds()))) + "s"
+	case age < time.Hour:
+		return strconv.Itoa(int(age.Minutes())) + "m"
+	case age < 48*time.Hour:
+		return strconv.Itoa(int(age.Hours())) + "h"
+	}
+	return strconv.Itoa(int(age.Hours()/24)) + "d"
+}

@@ -121,7 +121,10 @@ func (i *instance) isInactive() bool { return i.record.GetInactive() || i.awaits
 type strategy struct{ app *app }
 
 func (s strategy) Limits(version string, wanted int) rollout.Limits {
-	def := s.app.at(version)
+	return limitsOf(s.app.at(version), wanted)
+}
+
+func limitsOf(def *pb.App, wanted int) rollout.Limits {
 	over := def.GetUpgradeStrategy().GetMaximumOverCapacity()
 	if definition.Exclusive(def) {
 		over = 0

@@ -53,6 +53,7 @@
 //	images                 image.go, pull.go
 //	volumes without names  reservation.go, resumption.go, orphanedvolume.go
 //	reports                status.go, event.go, trouble.go, symptom.go
+//	state and reasons      diagnosis.go, waitreason.go, taskreason.go, updatereason.go
 //	earlier versions       upgrade.go, migrate.go
 //
 // # Turns

@@ -59,6 +59,7 @@ func (i *instance) mayHaveRun(status *mesos.TaskStatus) bool {
 
 // retry launches the missing instances of an app without delay, including the abandoned ones.
 func (m *Marathon) retry(a *app) {
+	a.queue.streak = 0
 	if a.queue.missing > 0 || a.record.Abandoned != nil {
 		m.resumeQueue(a)
 	}

@@ -101,8 +101,10 @@ type Marathon struct {
 	sizes     map[string][]int              `image:"-"` // of the versions, by app ID; see versionSizes
 	ports     portIndex
 	troubles  troubles
-	services  services
-	lostCalls framework.LostCalls
+	// predictions contains the requests of plans that wait for the master, oldest first.
+	predictions []prediction
+	services    services
+	lostCalls   framework.LostCalls
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
 	versions *local.ClusterVersions
 	// caller is the sender of the request that is being handled; nil between turns. See access.go.
@@ -299,6 +301,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.rebalance(s, msg)
 	case *pb.RebalanceDue:
 		m.rebalanceDue(s, msg)
+	case *pb.FindBlockedUpdates:
+		m.findBlockedUpdates(s, msg)
 	case *pb.FindQueue:
 		m.findQueue(s, msg)
 	case *images.FindDefinitions:

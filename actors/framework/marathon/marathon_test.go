@@ -293,7 +293,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			level, _ := rights.ParseLevel(d.CmdArgs[0].Key)
 			w.caller = &local.Caller{Principal: "eve", Rights: rights.Levels(map[string]rights.Level{d.CmdArgs[1].Key: level})}
 		}
-	case "promote", "cancel", "renew", "stop", "rejected", "move", "command", "states", "steps", "slots", "sample", "unroll", "unseal":
+	case "promote", "cancel", "renew", "stop", "rejected", "move", "command", "states", "reasons", "steps", "slots", "sample", "unroll", "unseal":
 		w.rollOut(t, d)
 	case "report": // the master's list of the named volumes on these hosts; HOST=AGENT gives one another ID
 		w.reportVolumes(d)

@@ -23,6 +23,8 @@ type launchDelay struct {
 	held   bool // It has waited for a better offer.
 	// crashed means that the last failed task of the latest version has run for less than provenTime.
 	crashed bool
+	// streak counts the failures that have followed each other within the time viable, since the last change or retry.
+	streak int
 }
 
 // viable is how long a task must run to reset the delay: its failure then counts as the first one.
@@ -42,6 +44,10 @@ func (b *launchDelay) failedRecently(s *framework.Session) bool {
 // noteFailure records the last failed task of an app for clients.
 func (m *Marathon) noteFailure(s *framework.Session, i *instance, state mesos.TaskState, message string, end *termination.Termination) {
 	a, task := i.app, i.task()
+	if !a.hasFailedWithin(s, viable) {
+		a.queue.streak = 0
+	}
+	a.queue.streak++
 	a.record.LastFailure = &pb.TaskFailure{
 		AppId: task.AppId, Host: task.Host, Message: &message, State: new(state.String()), TaskId: task.Id,
 		Timestamp: new(timestamp(s)), Version: task.Version, SlaveId: task.SlaveId, Termination: end,
@@ -183,7 +189,7 @@ func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
 
 // resumeQueue ends the delay and resets the failures.
 func (m *Marathon) resumeQueue(a *app) {
-	a.queue.paused, a.queue.delay = false, 0
+	a.queue.paused, a.queue.delay, a.queue.streak = false, 0, 0
 	for _, q := range a.former {
 		q.paused, q.delay = false, 0
 		m.markDirty(a.id())

@@ -15,7 +15,6 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
@@ -30,6 +29,7 @@ import (
 //	move N...             marks these tasks as leaving
 //	command N             prints the command of the Nth task
 //	states                prints the states of the apps in a list
+//	reasons APP           prints the state and the diagnosis of an app
 //	steps                 prints the remaining steps of all deployments
 //	slots APP             prints the app's stored rollout, with the commands of its versions
 //	unroll APP            removes the app's stored rollout, which version 0.3.0 didn't write
@@ -56,10 +56,18 @@ func (w *world) rollOut(t *testing.T, d *datadriven.TestData) {
 	case "move":
 		w.receive(client, &pb.MoveInstances{TaskIds: tasks})
 	case "states":
-		for _, effect := range w.rt.Receive(client, &pb.FindApps{}) {
+		for _, effect := range w.rt.Receive(client, &pb.FindApps{WithState: true}) {
 			found, _ := effect.Msg.(*pb.AppsFound)
 			for _, status := range found.GetApps() {
-				fmt.Fprintln(&w.out, status.App.GetId(), appstate.Of(status))
+				fmt.Fprintln(&w.out, status.App.GetId(), status.State)
+			}
+		}
+	case "reasons":
+		for _, effect := range w.rt.Receive(client, &pb.FindApps{Id: d.CmdArgs[0].Key, WithDiagnosis: true}) {
+			found, _ := effect.Msg.(*pb.AppsFound)
+			for _, status := range found.GetApps() {
+				fmt.Fprintln(&w.out, status.State)
+				w.showDiagnosis(status.Diagnosis)
 			}
 		}
 	case "steps":
@@ -170,5 +178,19 @@ func (w *world) storedRollout(t *testing.T, command, argument string) {
 			fmt.Fprintf(&w.out, ", holds %s: %s", cmp.Or(slots.Name, fmt.Sprint(slots.Count)), name(slots.Version))
 		}
 		fmt.Fprintln(&w.out)
+	}
+}
+
+// showDiagnosis marks the blocking reasons with "!".
+func (w *world) showDiagnosis(d *pb.Diagnosis) {
+	fmt.Fprintln(&w.out, d.Id+":", d.Summary)
+	for _, one := range d.Reasons {
+		fmt.Fprintf(&w.out, "%s %s: %s\n", map[bool]string{true: "!", false: "-"}[one.Blocking], one.Code, one.Text)
+		if one.Instructions() != "" {
+			fmt.Fprintln(&w.out, " ", one.Instructions())
+		}
+	}
+	for _, member := range d.Members {
+		w.showDiagnosis(member)
 	}
 }

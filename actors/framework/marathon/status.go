@@ -36,6 +36,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		status.Scaling, status.UnusedVolumes = m.scalingNotes(s, a), m.unusedVolumes(a)
 		status.Domains = m.domainsOf(s, a, m.describeOwner)
 		status.ServedPorts, status.UnservedPorts = m.servedPorts(a.definition()), m.unservedPorts(a.definition())
+		m.addState(s, a, status, msg)
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
 		return
@@ -48,9 +49,11 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	for a := range m.visibleApps(appid.Absolute(msg.Group)) {
 		if a.definition() != nil && definition.IsPod(a.definition()) == msg.Pods && (msg.Domain == "" || slices.Contains(routed, a.id())) {
 			status := m.status(a, !msg.WithoutTasks)
-			if status.Deployments != nil && status.LastFailure != nil || a.record.Abandoned != nil { // The rollout shows whether the app has recovered.
+			// The rollout shows whether the app has recovered, and what its deployment waits for.
+			if status.Deployments != nil && (status.LastFailure != nil || msg.WithDiagnosis) || a.record.Abandoned != nil {
 				status.Rollout = m.rollout(s, a)
 			}
+			m.addState(s, a, status, msg)
 			if msg.Domain != "" {
 				status.Domains = m.domainsOf(s, a, m.describeOwner)
 			}

@@ -70,6 +70,7 @@ func (m *Marathon) receiveVolumes(s *framework.Session, msg actors.Message) {
 		defer func() { m.caller = nil }()
 		return m.applyVolumeChange(s, call)
 	})
+	m.answerPredictions()
 }
 
 // storageApps implements storage.Apps.

@@ -73,7 +73,8 @@ func (g *Gateway) listApps(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	e := g.embedsOf(r)
-	found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{WithoutTasks: !e.wantsTasks(), Domain: strings.ToLower(strings.ToValidUTF8(query.Get("domain"), "?"))})
+	domain := strings.ToLower(strings.ToValidUTF8(query.Get("domain"), "?"))
+	found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, e.request(&pb.FindApps{WithoutTasks: !e.wantsTasks(), Domain: domain}))
 	if !ok {
 		return
 	}
@@ -113,8 +114,8 @@ func (g *Gateway) oneApp(w http.ResponseWriter, r *http.Request, id *string) {
 		if !g.Allowed(w, r, http.MethodGet, http.MethodPut, http.MethodPatch, http.MethodDelete) {
 			return
 		}
-		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Id: *id}); ok {
-			e := g.embedsOf(r)
+		e := g.embedsOf(r)
+		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, e.request(&pb.FindApps{Id: *id})); ok {
 			e.tasks, e.lastFailure = true, true
 			if e.traffic { // The series is too large for lists of apps.
 				e.series = g.traffic.Of(g.config.Now(), found.Apps[0].App.GetId())
@@ -281,12 +282,18 @@ type embeds struct {
 	scaling, images, unusedVolumes, traffic                            bool
 	series                                                             *traffic.Series // the result for traffic
 	statsAt                                                            time.Time       // time for task statistics; zero: not requested
-	stateAt                                                            time.Time       // time for the state; zero: not requested
+	state, diagnosis                                                   bool
 
 	exact bool // send only the fields in fieldTable
 }
 
 func (e embeds) wantsTasks() bool { return e.tasks || !e.statsAt.IsZero() }
+
+// request completes a request to the scheduler, so that its response has the parts.
+func (e embeds) request(call *pb.FindApps) *pb.FindApps {
+	call.WithState, call.WithDiagnosis = e.state, e.diagnosis
+	return call
+}
 
 func (g *Gateway) embedsOf(r *http.Request) embeds {
 	e := embeds{counts: true, deployments: true, exact: !wantsExtensions(r)}
@@ -313,7 +320,9 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 		case "unusedVolumes":
 			e.unusedVolumes = true
 		case "state":
-			e.stateAt = g.config.Now()
+			e.state = true
+		case "diagnosis":
+			e.diagnosis = true
 		case "taskStats":
 			e.statsAt = g.config.Now()
 		}

@@ -67,6 +67,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 		}
 		text = append(text, ']')
 	}
+	if status.Diagnosis != nil {
+		rare("diagnosis", objectOf(status.Diagnosis, "reasons"))
+	}
 	if e.domains && len(status.Domains) > 0 {
 		rare("domains", objectsOf(status.Domains))
 	}
@@ -91,8 +94,8 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 	if e.domains && len(status.ServedPorts) > 0 {
 		rare("servedPorts", status.ServedPorts)
 	}
-	if !e.stateAt.IsZero() {
-		rare("state", stateOf(status, e.stateAt))
+	if status.State != "" {
+		rare("state", status.State)
 	}
 	if !e.statsAt.IsZero() {
 		stats := taskStats(status, e.statsAt)

@@ -47,7 +47,7 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 	if !ok {
 		return
 	}
-	list := make([]object, len(planned.Changes))
+	list, blocked := make([]object, len(planned.Changes)), g.blockedUpdates(r, planned.Changes)
 	for i, change := range planned.Changes {
 		list[i] = object{"after": declaredJSON(change.After), "same": change.Same, "restart": change.Restart, "replaced": change.Replaced, "unfinished": change.Unfinished}
 		if len(change.Releases) > 0 || change.Canaries > 0 {
@@ -67,6 +67,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		}
 		if len(change.BalancerPorts) > 0 {
 			list[i]["balancerPorts"] = change.BalancerPorts
+		}
+		if update := blocked[change.After.GetId()]; update != nil {
+			list[i]["blocked"] = objectOf(update)
 		}
 		if change.Before != nil {
 			list[i]["before"], list[i]["versionInfo"] = declaredJSON(change.Before), objectOf(change.Before.GetVersionInfo())

@@ -150,7 +150,7 @@ func (g *Gateway) showGroup(w http.ResponseWriter, r *http.Request, id, version 
 		return
 	}
 	e := g.embedsOf(r)
-	apps, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Group: id, AsOf: version, WithoutTasks: !e.wantsTasks()})
+	apps, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, e.request(&pb.FindApps{Group: id, AsOf: version, WithoutTasks: !e.wantsTasks()}))
 	if !ok {
 		return
 	}
@@ -236,7 +236,7 @@ func (g *Gateway) partOfGroup(w http.ResponseWriter, r *http.Request, path []str
 		g.showGroup(w, r, *join(path[:len(path)-2]), at(1))
 	case at(1) == "apps":
 		e := g.embedsOf(r)
-		call := &pb.FindApps{Group: *join(path[:len(path)-1]), WithoutTasks: !e.wantsTasks()}
+		call := e.request(&pb.FindApps{Group: *join(path[:len(path)-1]), WithoutTasks: !e.wantsTasks()})
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, call); ok {
 			web.Value(w, http.StatusOK, web.Convert(found.Apps, func(status *pb.AppStatus) json.RawMessage { return g.appText(status, e) }))
 		}

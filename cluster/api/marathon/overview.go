@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,36 +17,8 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
-// The states that embed=state and /v2/overview report in addition to those of package appstate.
-const (
-	stateDown      = "down"
-	stateUnhealthy = "unhealthy"
-	// stateAborted is only in the overview: the release or a canary of the app's last update has failed.
-	stateAborted = "update failed"
-)
-
-// uncertainTime is how long an app counts as failing after a failure, because its new instance may fail, too.
-const uncertainTime = 20 * time.Second
-
-// stateOf refines appstate.Of with the health of the instances.
-func stateOf(status *pb.AppStatus, now time.Time) string {
-	state, failed := appstate.Of(status), appstate.HasFailed(status)
-	switch {
-	case state == appstate.Idle, state == appstate.Suspended, state == appstate.Finished:
-	case status.Running == 0 && (failed || state != appstate.Deploying):
-		return stateDown
-	case failed && isRecent(status.LastFailure, now):
-		return appstate.Failing
-	case status.Unhealthy > 0 && len(status.Deployments) == 0:
-		return stateUnhealthy
-	}
-	return state
-}
-
-func isRecent(failure *pb.TaskFailure, now time.Time) bool {
-	at, err := time.Parse(time.RFC3339, failure.GetTimestamp())
-	return err == nil && now.Sub(at) < uncertainTime
-}
+// stateAborted is a state only in the overview: the release or a canary of the app's last update has failed.
+const stateAborted = "update failed"
 
 const (
 	// recentDeployments is the number of deployments in the overview.
@@ -67,6 +38,12 @@ type appSummary struct {
 	status *pb.AppStatus
 }
 
+// failsWith reports whether an app doesn't work because an instance with this version has failed.
+func (a *appSummary) failsWith(version string) bool {
+	isBroken := a.State == appstate.Down || a.State == appstate.Failing
+	return isBroken && a.status.LastFailure.GetVersion() == version && appstate.HasFailed(a.status)
+}
+
 // deploymentSummary describes the change of all apps that have a version.
 type deploymentSummary struct {
 	Version string   `json:"version"`
@@ -83,15 +60,14 @@ var results = []string{"succeeded", appstate.Deploying, appstate.Failing, "faile
 // overview handles /v2/overview, which Marathon doesn't have. It returns the states of all apps and pods without their
 // definitions, and the last deployments, newest first.
 func (g *Gateway) overview(w http.ResponseWriter, r *http.Request, _ []string) {
-	apps, now := []*appSummary{}, g.config.Now()
-	byID := map[string]*appSummary{}
+	apps, byID := []*appSummary{}, map[string]*appSummary{}
 	for _, pods := range []bool{false, true} {
-		found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Pods: pods, WithoutTasks: true})
+		found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Pods: pods, WithoutTasks: true, WithState: true})
 		if !ok {
 			return
 		}
 		for _, status := range found.Apps {
-			one := &appSummary{status.App.GetId(), pods, stateOf(status, now), status.Running, status.App.GetInstances(), status}
+			one := &appSummary{status.App.GetId(), pods, status.State, status.Running, status.App.GetInstances(), status}
 			apps, byID[one.ID] = append(apps, one), one
 		}
 	}
@@ -106,7 +82,7 @@ func (g *Gateway) overview(w http.ResponseWriter, r *http.Request, _ []string) {
 		case access.Rights(r).Level(appid.Parent(abort.GetAppId())) < rights.Viewer:
 		case app == nil: // A new app is removed with its versions.
 			all.add(abort.GetTimestamp(), abort.GetAppId(), "failed", false)
-		case app.State != stateDown && g.isAborted(r, app):
+		case app.State != appstate.Down && g.isAborted(r, app):
 			app.State = stateAborted
 		}
 	}
@@ -151,7 +127,7 @@ func (g *Gateway) addVersions(r *http.Request, all deploymentsByVersion, apps []
 				result = "failed"
 			case version > latest.GetVersion(): // The version was created after the app's state was read.
 				continue
-			case isLatest && (app.State == stateDown || app.State == appstate.Failing) && app.status.LastFailure.GetVersion() == version && appstate.HasFailed(app.status):
+			case isLatest && app.failsWith(version):
 				result = appstate.Failing
 			case isLatest && deploying:
 				result = appstate.Deploying

@@ -16,12 +16,19 @@ import (
 
 // podStatus handles ::status, which returns the status of one or all pods.
 func (g *Gateway) podStatus(w http.ResponseWriter, r *http.Request, id string) {
-	found, ok := gateway.Find[*pb.AppsFound](g.API, w, r, &pb.FindApps{Id: id, Pods: true})
+	found, ok := gateway.Find[*pb.AppsFound](g.API, w, r, g.embedsOf(r).request(&pb.FindApps{Id: id, Pods: true}))
 	if !ok {
 		return
 	}
 	all := web.Convert(found.Apps, func(status *pb.AppStatus) object {
-		return podStatusJSON(status, g.olderDefinitions(r.Context(), status))
+		shown := podStatusJSON(status, g.olderDefinitions(r.Context(), status))
+		if status.State != "" {
+			shown["state"] = status.State
+		}
+		if status.Diagnosis != nil {
+			shown["diagnosis"] = objectOf(status.Diagnosis, "reasons")
+		}
+		return shown
 	})
 	if id != "" {
 		if g.embedsOf(r).rollout {

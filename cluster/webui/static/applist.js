@@ -30,7 +30,7 @@ function appLink(id) {
 }
 
 /** Returns the state of an app in a list, with the reason if it doesn't work. @param {App} app */
-export const appState = (app) => [badge(...stateOf(app)), stateOf(app)[1] === 'bad' && hasFailed(app) && h('small', {class: 'hits wide'}, app.lastTaskFailure.message)];
+export const appState = (app) => [badge(...stateOf(app)), hasFailed(app) && h('small', {class: 'hits wide'}, app.lastTaskFailure.message)];
 
 /** The states of apps, with the worst first. */
 const states = Object.keys(appStates);

@@ -5,25 +5,26 @@ import {create, destroy, edit, restart, scale, suspend, useVersion} from './appf
 import {appList, groupOf, shortImage} from './applist.js';
 import {changeList, hiddenValue, rotatedLabel} from './changes.js';
 import {hostName, tasksNamed} from './cluster.js';
-import {deploymentList, deploymentTable} from './deployments.js';
+import {deploymentList, deploymentTable, rollBack} from './deployments.js';
+import {ask} from './dialog.js';
 import {domainAddress, domainTable} from './domains.js';
 import {h} from './dom.js';
 import {eventTable} from './events.js';
 import {address} from './files.js';
 import {ago, amounts, amountsText, measured, number, seconds, stateKind} from './format.js';
 import {instanceTable, memberTable, portLinks} from './instances.js';
-import {appPath, failingTask, hasFailed, isCurrent, marathon, stateOf, taskName, wasKilled} from './marathonstate.js';
+import {appPath, failingTask, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {badge, breakable, button, facts, heading, link, logsOf, missing, notice, ofCluster, outputLinks} from './parts.js';
-import {idOf, readQueue, waiting} from './queue.js';
-import {read} from './request.js';
-import {gates, runTable} from './rollout.js';
-import {isComputed, scalingNotes} from './scaling.js';
+import {instructions, reasonList} from './reasons.js';
+import {read, send} from './request.js';
+import {promote, runTable} from './rollout.js';
+import {isComputed} from './scaling.js';
 import {mayChange} from './rights.js';
 import {servicesOf} from './services.js';
 import {compare, table} from './table.js';
 import {trafficCharts} from './traffic.js';
 import {lastHour} from './usage.js';
-import {readVolumes, volumePage, volumeProblems, volumeTable} from './volumes.js';
+import {readVolumes, volumePage, volumeTable} from './volumes.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
 /** @typedef {import('./shell.js').Page} Page */
@@ -45,16 +46,36 @@ async function lastErrors(framework, {slaveId, taskId}) {
 
 /**
  * Describes the failures of an app. They are only highlighted while its current version doesn't work.
- * @param {App} app @param {string} framework @param {string} errors of the last failed instance
+ * @param {App} app @param {string} framework @param {string} errors of the last failed instance @param {any} advice
  */
-function failures(app, framework, errors) {
+function failures(app, framework, errors, advice) {
   const last = app.lastTaskFailure;
   if (!last) return null;
   const count = tasksNamed(framework, taskName(app.id)).filter((task) => stateKind(task.state) === 'bad').length; // Only the master knows the former tasks.
-  const old = app.tasks?.filter((task) => task.state === 'TASK_RUNNING' && !isCurrent(app, task)).length ?? 0;
-  const text = [h('strong', null, wasKilled(app) ? 'An instance was killed ' : count > 1 ? `${number(count)} failures, the last one ` : 'Last failure '), ago(seconds(last.timestamp)), ` on ${hostName(last.host)}: `, h('bdi', null, last.message || last.state), ' ', outputLinks(framework, last.slaveId, last.taskId)];
-  return stateOf(app)[1] === 'good' || !hasFailed(app) ? h('p', {class: 'empty'}, text) : notice(text, errors && ['\n', h('code', null, errors)],
-    old > 0 && `\n${number(old)} ${old === 1 ? 'instance of the previous version is' : 'instances of the previous version are'} still running.`);
+  const current = [app.version, app.versionInfo?.lastConfigChangeAt];
+  const old = app.tasks?.filter((task) => task.state === 'TASK_RUNNING' && !current.includes(task.version)).length ?? 0;
+  const wasKilled = last.state === 'TASK_KILLED' && !hasFailed(app);
+  const text = [h('strong', null, wasKilled ? 'An instance was killed ' : count > 1 ? `${number(count)} failures, the last one ` : 'Last failure '),
+    ago(seconds(last.timestamp)), ` on ${hostName(last.host)}: `, h('bdi', null, last.message || last.state), ' ',
+    outputLinks(framework, last.slaveId, last.taskId)];
+  return !hasFailed(app) ? h('p', {class: 'empty'}, text) : notice(text, errors && ['\n', h('code', null, errors)],
+    old > 0 && `\n${number(old)} ${old === 1 ? 'instance of the previous version is' : 'instances of the previous version are'} still running.`,
+    advice && ['\n', advice]);
+}
+
+/** @param {App} app */
+const start = ({id}) => ask({
+  title: `Run ${id} again?`, button: 'Run', act: () => send('POST', '/v2/operations', {kind: 'start', apps: [id]}),
+});
+
+/** The dialogs for the next steps of an app. @param {App} app @param {string} unused @returns {import('./reasons.js').Changes} */
+function changesOf(app, unused) {
+  const deployment = marathon.deployments.find(({affectedApps}) => affectedApps.includes(app.id));
+  const undo = deployment && (() => rollBack(deployment));
+  return !mayChange(app.id) ? {} : {
+    'start': () => start(app), 'scale': () => scale(app, unused), 'restart': () => restart(app, unused),
+    'promote': deployment && (() => promote(deployment.id)), 'cancel': undo, 'roll-back': undo,
+  };
 }
 
 /** @param {App} app @param {History} history @param {() => void} changed */
@@ -111,10 +132,8 @@ function addressOf({tasks = [], members, primary}, domains, names) {
 export function oneApp(id) {
   let framework = servicesOf('marathon')[0]?.framework_id ?? '';
   const used = lastHour(() => framework, taskName(id));
-  /** @type {any} */
-  let queued;
-  /** @type {import('./scaling.js').ScalingNote[]} */
-  let notes = [];
+  /** Lists of apps have only some of its reasons. @type {import('./reasons.js').Diagnosis|undefined} */
+  let diagnosis;
   /** @type {History} */
   let versions = {versions: [], definitions: [], failed: []};
   /** @type {import('./rollout.js').Rollout} */
@@ -138,16 +157,14 @@ export function oneApp(id) {
   return {
     title: id,
     async read(changed) {
-      const embeds = 'embed=state&embed=scaling&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes&embed=maskedEnv';
-      const [shown, queue, info, history] = await Promise.all([
-        read(`${appPath(id)}?${embeds}`), readQueue(), framework ? null : read('/v2/info'),
-        read(`${appPath(id)}/versions?embed=definitions`),
+      const embeds = 'embed=state&embed=diagnosis&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes&embed=maskedEnv';
+      const [shown, info, history] = await Promise.all([
+        read(`${appPath(id)}?${embeds}`), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`),
       ]);
       const {names: found, domains: published, servedPorts, traffic: counted, unusedVolumes = [], ...app} = shown.app;
       maskedEnv = shown.maskedEnv;
       marathon.apps.set(id, app);
-      notes = app.scaling ?? [];
-      queued = queue.find((item) => idOf(item) === id);
+      diagnosis = app.diagnosis;
       framework ||= info?.frameworkId;
       versions = history;
       unused = unusedVolumes.map((/** @type {string} */ text) => `Warning: ${text.replaceAll('`', '')}.`).join(' ');
@@ -168,6 +185,8 @@ export function oneApp(id) {
       if (!app) return missing('app', id, 'It was deleted, has never existed, or belongs to a group that you may not view.', h('p', null, link('#/apps', 'View all apps')));
       const [image, deployments] = [app.container?.docker?.image, versions.versions.map(Date.parse)];
       const ofMembers = volumes.filter(({id, name, member}) => id === name && member !== undefined && member < (app.members ?? 0));
+      const [reasons, changes] = [diagnosis?.reasons ?? [], changesOf(app, unused)];
+      const failure = reasons.find(({code, taskId}) => code === 'failed' && taskId === app.lastTaskFailure?.taskId); // It has its own notice.
       return [
         heading(['App ', id], badge(...stateOf(app)),
           framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), failingTask(app))}, 'Logs'),
@@ -178,8 +197,8 @@ export function oneApp(id) {
           ['Address', addressOf(app, domains, names?.names)],
           ['Last change', [ago(seconds(app.version)), versions.authors?.[app.version] && [' by ', h('bdi', null, versions.authors[app.version])]]],
         ])),
-        h('div', null, failures(app, framework, errors), gates(rollout), queued && waiting(queued), unused !== '' && !queued?.volumeProblem && h('p', {class: 'notice'}, unused),
-          scalingNotes(notes), volumeProblems(volumes)),
+        h('div', null, failures(app, framework, errors, failure && instructions(failure, changes)),
+          reasonList(reasons.filter((reason) => reason !== failure), diagnosis?.summary, changes)),
         h('div', null, app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed)),
         h('div', null, domains && traffic && trafficCharts(traffic, deployments)),
         app.members ? memberTable(app, framework, ofMembers, changed) : instanceTable(app, framework, changed),

@@ -7,7 +7,7 @@ import {h} from './dom.js';
 import {ago, seconds} from './format.js';
 import {appPath, marathon} from './marathonstate.js';
 import {breakable, button, heading, link} from './parts.js';
-import {idOf, readQueue, waiting} from './queue.js';
+import {reasonList} from './reasons.js';
 import {read, send} from './request.js';
 import {canaryButtons} from './rollout.js';
 import {mayChange} from './rights.js';
@@ -27,7 +27,7 @@ const planned = (apps) => Promise.all(apps.slice(0, 5).map(async (id) => {
 }));
 
 /** @param {any} deployment */
-const rollBack = ({id, affectedApps}) => ask({
+export const rollBack = ({id, affectedApps}) => ask({
   title: 'Roll back the deployment?', button: 'Roll back', wide: true, about: 'A new deployment restores the previous versions of the apps.', fields: later(planned(affectedApps)),
   act: () => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}`),
 });
@@ -56,20 +56,32 @@ const appLink = (id) => link(`#/apps${id.split('/').map(encodeURIComponent).join
 /** Pods have no page of their own, but are in the list of apps. @param {string} id */
 const podLink = (id) => link('#/apps', breakable(id));
 
-/** The launch queue. @type {any[]} */
-let queue = [];
+/** The maximum number of apps and pods whose reasons the page reads. */
+const explained = 20;
+
+/** @param {any} deployment @returns {string[]} */
+const statusPaths = ({affectedApps, affectedPods}) => [...affectedApps.map(appPath),
+  ...affectedPods.map((/** @type {string} */ id) => `${appPath(id).replace('apps', 'pods')}::status`)];
+
+/** The responses for deploying apps and pods, by their paths. @type {Map<string, any>} */
+let statuses = new Map();
+
+/** Shows what the deployment of an app or a pod waits for. @param {any} status */
+function obstacles(status) {
+  /** @type {import('./reasons.js').Diagnosis|undefined} */
+  const diagnosis = (status?.app ?? status)?.diagnosis;
+  return diagnosis && reasonList(diagnosis.reasons.filter(({blocking}) => blocking),
+    [(status.app ? appLink : podLink)(diagnosis.id), `: ${diagnosis.summary}`]);
+}
 
 /** @type {import('./shell.js').Page} */
 export const deploymentList = {
   title: 'Deployments',
   async read() {
-    queue = await readQueue();
+    const paths = (await read('/v2/deployments')).flatMap(statusPaths).slice(0, explained);
+    const readOne = async (/** @type {string} */ path) => [path, await read(`${path}?embed=diagnosis`).catch(() => null)]; // It may be deleted.
+    statuses = new Map(await Promise.all(paths.map(readOne)));
   },
-  show(changed) {
-    const affected = marathon.deployments.flatMap(({affectedApps, affectedPods}) => [...affectedApps, ...affectedPods]);
-    return [
-      heading('Deployments'), deploymentTable(marathon.deployments, changed),
-      queue.filter((item) => affected.includes(idOf(item))).map((item) => waiting(item, item.pod ? podLink(idOf(item)) : appLink(idOf(item)))),
-    ];
-  },
+  show: (changed) => [heading('Deployments'), deploymentTable(marathon.deployments, changed),
+    marathon.deployments.flatMap(statusPaths).map((path) => obstacles(statuses.get(path)))],
 };

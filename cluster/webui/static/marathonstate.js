@@ -4,7 +4,9 @@ import {at, read} from './request.js';
 import {noteLevels} from './rights.js';
 
 /**
- * @typedef {{id: string, state?: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
+ * @typedef {{id: string, state?: string, diagnosis?: import('./reasons.js').Diagnosis,
+ *   instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any,
+ *   labels?: Record<string, string>,
  *   env?: any, secrets?: Record<string, {source: string}>, healthChecks?: any[], portDefinitions?: {port: number}[], version: string, versionInfo?: {lastConfigChangeAt: string}, tasks?: any[], deployments: {id: string}[], lastTaskFailure?: any,
  *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, members?: number, primary?: string, confined?: boolean,
  *   everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
@@ -21,17 +23,11 @@ export const marathon = {
   trouble: '',
 };
 
-/** Whether an instance or a failure belongs to the current configuration. @param {App} app @param {{version: string}} of */
-export const isCurrent = ({versionInfo, version}, of) => [version, versionInfo?.lastConfigChangeAt].includes(of.version);
+/** Returns the first reason with a code that keeps an app from working. @param {App} app @param {string} code */
+const obstacle = ({diagnosis}, code) => diagnosis?.reasons.find((reason) => reason.blocking && reason.code === code);
 
-/** Whether the last failed instance was killed on request, as in a drain. @param {App} app */
-export const wasKilled = ({lastTaskFailure: last}) => last?.state === 'TASK_KILLED' && last.termination?.cause !== 'unhealthy';
-
-/** Whether an instance of the current configuration has failed. @param {App} app */
-export const hasFailed = (app) => !!app.lastTaskFailure && isCurrent(app, app.lastTaskFailure) && !wasKilled(app);
-
-/** Whether an instance of the running deployment has failed. An earlier failure doesn't count when the app is scaled. @param {App} app */
-const failsToDeploy = (app) => app.deployments.length > 0 && hasFailed(app) && app.lastTaskFailure.version === app.version;
+/** Whether an app doesn't work because its instances fail. @param {App} app */
+export const hasFailed = (app) => !!obstacle(app, 'failed');
 
 /** The states that Marathon reports with their colors, from the worst to the best. @type {Record<string, string>} */
 export const appStates = {
@@ -41,12 +37,8 @@ export const appStates = {
 /** The original Marathon reports no state. @param {{state?: string}} app @returns {[string, string]} */
 export const stateOf = ({state = 'unknown'}) => [state, appStates[state] ?? 'warn'];
 
-/**
- * Returns the ID of the task that explains why an app doesn't work: the last failed one until it is replaced, or an unhealthy one.
- * @param {App} app @returns {string|undefined}
- */
-export const failingTask = (app) => failsToDeploy(app) || hasFailed(app) && app.tasksRunning < (app.deployments.length > 0 ? 1 : app.instances) ? app.lastTaskFailure.taskId :
-  app.tasks?.find((task) => task.healthCheckResults?.some((/** @type {any} */ result) => !result.alive))?.id;
+/** Returns the ID of the task that explains why an app doesn't work. @param {App} app */
+export const failingTask = (app) => (obstacle(app, 'failed') ?? obstacle(app, 'unhealthy'))?.taskId;
 
 /** Returns the name of an app's tasks. @param {string} id */
 export const taskName = (id) => id.split('/').filter(Boolean).reverse().join('.');
@@ -58,7 +50,8 @@ const few = 20;
 export const appPath = (id) => `/v2/apps${id.split('/').map(encodeURIComponent).join('/')}`;
 
 async function readAll() {
-  const [{apps}, deployments, {cluster, levels}] = await Promise.all([read('/v2/apps?embed=apps.lastTaskFailure&embed=state'), read('/v2/deployments'), read('/v2/info')]);
+  const [{apps}, deployments, {cluster, levels}] = await Promise.all([
+    read('/v2/apps?embed=apps.lastTaskFailure&embed=state&embed=diagnosis'), read('/v2/deployments'), read('/v2/info')]);
   noteLevels(levels);
   marathon.cluster = cluster;
   marathon.apps = new Map(apps.map((/** @type {App} */ app) => {
@@ -75,7 +68,7 @@ async function readSome(ids) {
   marathon.deployments = await read('/v2/deployments');
   await Promise.all([...ids].map(async (id) => {
     try {
-      marathon.apps.set(id, (await read(`${appPath(id)}?embed=state`)).app);
+      marathon.apps.set(id, (await read(`${appPath(id)}?embed=state&embed=diagnosis`)).app);
     } catch (error) {
       if (/** @type {any} */ (error).status !== 404) throw error;
       marathon.apps.delete(id);

@@ -18,7 +18,8 @@ export const acceptance = {keys: /** @type {string[]} */ ([])};
 /** Converts an error from Marathon or Chronos, which is JSON with a list of details. @param {string} text */
 function reason(text) {
   try {
-    const {message, details} = JSON.parse(text);
+    const {message, details, deployments} = JSON.parse(text);
+    if (deployments?.length > 0) return 'Another deployment is in progress. Wait until it has finished, or stop it on the “Deployments” page.';
     const list = Array.isArray(details) ? details.map(({path, errors, message: detail}) => detail ?? `${path}: ${errors.join(', ')}`) : details ? [details] : [];
     return [message, ...list].join('\n');
   } catch {
@@ -32,8 +33,6 @@ function explain(status, text) {
     case 401: return /^(401 |$)/.test(text) ? 'Authentication required. Try again with your user name and password.' : text;
     case 403: return `You don’t have permission to do this. Ask an operator of this cluster for access.${/^403 /.test(text) ? '' : `\n${text}`}`;
   }
-  if (/locked by one or more deployments/.test(text)) return 'Another deployment is in progress. Wait until it has finished, or stop it on the “Deployments” page.';
-  if (/AppDefinition must either contain/.test(text)) return 'Enter an image or a command.';
   return text || `The server returned status ${status}.`;
 }
 
@@ -69,6 +68,7 @@ export async function request(path, init, isHarmless = (init?.method ?? 'GET') =
   });
   if (response.ok || response.type === 'opaqueredirect') return response;
   if (response.status === 401 && hasLogin) logIn();
+  if (response.headers.get('Troupe-Code') === 'no_command') throw new Refused(response.status, 'Enter an image or a command.');
   const text = (await response.text()).trim();
   const {consequences} = response.headers.get('Troupe-Code') === 'unaccepted' ? JSON.parse(text) : {consequences: []};
   throw new Refused(response.status, explain(response.status, reason(text)), consequences);

@@ -2,8 +2,6 @@
 
 import {h} from './dom.js';
 
-/** @typedef {{kind: string, text: string, advice?: string}} ScalingNote */
-
 /** Reports whether Marathon determines the number of instances. @param {any} app */
 export const isComputed = (app) => Boolean(app.everyAgent || app.autoscale);
 
@@ -15,7 +13,3 @@ export const scalingLabel = ({everyAgent, autoscale, priority}) => {
   const parts = [everyAgent && 'every agent', autoscale && `autoscale ${autoscale.min ?? 1}–${autoscale.max}`, priority && `priority ${priority}`].filter(Boolean);
   return parts.length > 0 && h('small', {class: 'hits wide'}, parts.join(', '));
 };
-
-/** @param {ScalingNote[]} notes */
-export const scalingNotes = (notes) => notes.length > 0 && h('div', {class: notes.some(({advice}) => advice) ? 'notice hint' : 'notice plain'}, h('strong', null, 'Notes on instances'),
-  h('ul', null, notes.map(({text, advice}) => h('li', null, `${text[0].toUpperCase()}${text.slice(1)}. ${advice ?? ''}`))));

@@ -32,7 +32,7 @@ export const readVolumes = async (app) => persistent(app).some((volume) => volum
 const stateOfVolume = ({state}) => badge(state, kinds[state] ?? 'warn');
 
 /** @param {Volume[]} volumes */
-export const volumeProblems = (volumes) => volumes.filter(({problem}) => problem).map(({problem}) => notice(withCommands(`${capital(problem)}.`)));
+const volumeProblems = (volumes) => volumes.filter(({problem}) => problem).map(({problem}) => notice(withCommands(`${capital(problem)}.`)));
 
 /** Describes a volume in one cell. @param {Volume} volume */
 export const volumeSummary = (volume) => h('div', null, volumeLink(volume.name), volume.state !== 'ready' && [' ', stateOfVolume(volume)], h('small', {class: 'hits'},

@@ -28,15 +28,26 @@ export function plain(text, values = []) {
     done += rest.slice(0, at) + shown(value);
     rest = rest.slice(at + value.text.length);
   }
-  return (done + rest).replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/g, (at) => time(Date.parse(at) / 1000));
+  return (done + rest).replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (at) => time(Date.parse(at) / 1000));
+}
+
+/** Replaces the advice for causes whose command is a button of the host's page. @type {Record<string, string>} */
+const pageAdvice = {deactivated: 'To undo this, use “Reactivate…”.', draining: 'When it is drained, use “Reactivate…” to use it again.'};
+
+/** @param {any} reason @param {string} about */
+function adviceOf({cause, advice, next: [step] = []}, about) {
+  if (step?.action === 'task-file') return link(to('output', ...step.arguments), 'Read its error output');
+  return advice && h('span', {class: 'empty'}, about === 'agent' && pageAdvice[cause] || advice);
 }
 
 /** @param {any} explained */
-const list = (explained) => h('ul', null, explained.reasons.map((/** @type {any} */ {text, values, advice, task_id: task}) => h('li', null, capital(plain(text, values)).replace(/\.?$/, '. '),
-  task && /troupe cat /.test(advice) ? link(to('output', task, 'stderr'), 'Read its error output') : advice && h('span', {class: 'empty'}, advice.replace('run troupe reactivate', 'use “Reactivate…”')))));
+const list = ({about, reasons}) => h('ul', null, reasons.map((/** @type {any} */ reason) =>
+  h('li', null, capital(plain(reason.text, reason.values)).replace(/\.?$/, '. '), adviceOf(reason, about))));
 
 /** @param {any} explained @param {any} title */
-const notice = ({reasons, ...explained}, title) => h('section', {class: 'notice hint', 'aria-label': 'Why', 'data-key': explained.id + explained.name}, title && h('strong', null, title), list({reasons: reasons.filter((/** @type {any} */ {cause}) => isCause(explained.about, cause))}));
+const notice = ({reasons, ...explained}, title) => h('section', {class: 'notice hint', 'aria-label': 'Why', 'data-key': explained.id + explained.name},
+  title && h('strong', null, title),
+  list({about: explained.about, reasons: reasons.filter((/** @type {any} */ {cause}) => isCause(explained.about, cause))}));
 
 /** Links to the object of an explanation. The reasons say the same as the summary of a single task. @param {any} explained */
 function titleOf({about, id, name, summary, values, reasons}) {

@@ -197,16 +197,7 @@ func Age(seconds float64) string {
 	if seconds == 0 {
 		return ""
 	}
-	age := time.Since(time.UnixMicro(int64(seconds * 1e6)))
-	switch {
-	case age < time.Minute:
-		return strconv.Itoa(max(0, int(age.Seconds()))) + "s"
-	case age < time.Hour:
-		return strconv.Itoa(int(age.Minutes())) + "m"
-	case age < 48*time.Hour:
-		return strconv.Itoa(int(age.Hours())) + "h"
-	}
-	return strconv.Itoa(int(age.Hours()/24)) + "d"
+	return units.FormatAge(time.Since(time.UnixMicro(int64(seconds * 1e6))))
 }
 
 // Natural compares names in natural order: web.2 precedes web.10.

@@ -1,15 +1,18 @@
-// Package appstate describes the state of an app or a pod in one word. Marathon's API and the commands both use it, because earlier
-// versions of Marathon report no state.
+// Package appstate describes the state of an app or a pod in one word, and names the codes of its reasons. Only Marathon calls Of. Clients
+// get the result with the embeds state and diagnosis.
 package appstate
 
 import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // The results of Of.
 const (
-	Failing   = "failing" // A new instance of the deployment has failed, or a failed instance isn't replaced.
+	Down      = "down"    // No instance is running.
+	Failing   = "failing" // A new instance of the deployment has failed, a failed instance isn't replaced, or instances keep failing.
+	Unhealthy = "unhealthy"
 	Deploying = "deploying"
 	Idle      = "idle" // Marathon has scaled the app to 0.
 	Suspended = "suspended"
@@ -18,24 +21,56 @@ const (
 	Running   = "running"
 )
 
-// Of returns the state of an app.
-func Of(status *pb.AppStatus) string {
-	app := status.App
+// The codes of the reasons that clients look for. docs/reference/why.md lists all.
+const (
+	Canary        = "canary"
+	CanaryTraffic = "canary_traffic"
+	CheckFails    = "unhealthy"
+	Delay         = "delay"
+	Dependency    = "dependency"
+	Failed        = "failed"
+	Halted        = "halted"
+	Interrupted   = "interrupted"
+	NotRestarted  = "not_restarted"
+	PortUnserved  = "port_unserved"
+	Release       = "release"
+	RolloutFailed = "rollout_failed"
+	Starting      = "starting"
+	Unreachable   = "unreachable"
+	Volume        = "volume"
+)
+
+// InterruptedUpdate describes an app whose deployment another change has ended.
+func InterruptedUpdate(id string) *reason.Reason {
+	return reason.New(Interrupted, id, "its update was interrupted, so instances of an earlier version still run").
+		Advise("To complete it, apply its file again.").Then("Or restart it", reason.Restart, id)
+}
+
+// Of returns the state of an app. isUnstable means that the app hasn't recovered from its last failure.
+func Of(status *pb.AppStatus, isUnstable bool) string {
+	app, failed := status.App, HasFailed(status)
 	wanted, deploying := app.GetInstances(), len(status.Deployments) > 0
-	switch {
-	case status.Rollout.GetAbandoned() > 0:
-		return Failing
 	// A failure before the app was scaled doesn't count for that deployment.
-	case deploying && HasFailed(status) && status.LastFailure.GetVersion() == app.GetVersion() && !hasRecovered(status):
-		return Failing
-	case deploying:
-		return Deploying
+	failsToDeploy := deploying && failed && status.LastFailure.GetVersion() == app.GetVersion() && !hasRecovered(status)
+	isAbandoned := status.Rollout.GetAbandoned() > 0
+	switch {
+	case deploying || isAbandoned:
 	case wanted == 0 && (app.GetEveryAgent() || app.Autoscale != nil):
 		return Idle
 	case wanted == 0:
 		return Suspended
 	case status.Finished >= wanted:
 		return Finished
+	}
+	switch {
+	case status.Running == 0 && (failed || isAbandoned || !deploying):
+		return Down
+	case isAbandoned, failsToDeploy, failed && isUnstable:
+		return Failing
+	case deploying:
+		return Deploying
+	case status.Unhealthy > 0:
+		return Unhealthy
 	case status.Running+status.Finished < wanted:
 		return Waiting
 	}

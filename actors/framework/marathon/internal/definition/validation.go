@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -77,6 +78,9 @@ func ValidatePath(p *refusal.Problems, id string) {
 func (s Settings) validateCommand(p *refusal.Problems, a *pb.App) {
 	if commands := values.CountTrue(a.Cmd != nil, len(a.Args) > 0); commands > 1 || commands == 0 && a.Container == nil {
 		p.Add("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
+		if commands == 0 {
+			p.Code = calls.CodeNoCommand
+		}
 	}
 	if a.Cmd != nil && strings.TrimSpace(a.GetCmd()) == "" {
 		p.Add("/cmd", "must not be empty")

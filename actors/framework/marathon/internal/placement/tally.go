@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // Tally counts the results of offers that an app received while waiting.
@@ -140,6 +141,16 @@ func (t *Tally) LastReason(agentID string) Reason {
 		}
 	}
 	return Suits
+}
+
+// LastRoom is like LastReason, and also returns the free resources in that offer.
+func (t *Tally) LastRoom(agentID string) (room resources.Resources, why Reason) {
+	for _, unused := range t.last {
+		if unused.offer.GetAgentId().GetValue() == agentID {
+			return resources.New(unused.offer.GetResources()...).Unallocate().Filter(resources.NonRevocable).Filter(IsFree), unused.why
+		}
+	}
+	return room, Suits
 }
 
 // AvoidsTooMany reports whether the unsuitable agents are too many to list.

@@ -12,7 +12,9 @@ import (
 type Problems struct {
 	List []*pb.Problem
 	// At is the path of the definition in the request; empty if it is the entire request.
-	At    string
+	At string
+	// Code is the code of the refusal; empty unless clients look for one of the errors.
+	Code  string
 	count int
 }
 
@@ -51,7 +53,7 @@ func (p *Problems) Refusal() *pb.Refused {
 	if len(p.List) == 0 {
 		return nil
 	}
-	refused := &pb.Refused{Status: StatusInvalid, Message: "Object is not valid", Details: p.List}
+	refused := &pb.Refused{Status: StatusInvalid, Message: "Object is not valid", Details: p.List, Code: p.Code}
 	if p.count > maxProblems {
 		refused.Message += fmt.Sprintf("; these are the first %d of %d errors", maxProblems, p.count)
 	}

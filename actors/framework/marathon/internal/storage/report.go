@@ -27,6 +27,15 @@ func (v *Volumes) Subscribed() { v.link.Subscribed() }
 // Refresh requests a report even if the master knows of no change.
 func (v *Volumes) Refresh() { v.link.Refresh() }
 
+// AskForRoom requests a report with the free resources of all hosts, and returns its number.
+func (v *Volumes) AskForRoom() uint64 {
+	v.roomWanted = v.link.Ask()
+	return v.roomWanted
+}
+
+// HasReported reports whether the master has responded to the request with this number, or to a later one.
+func (v *Volumes) HasReported(request uint64) bool { return v.reported >= request }
+
 // KnowsAll reports whether the master has reported the volumes, and waits for no agent.
 func (v *Volumes) KnowsAll() bool {
 	return v.reported > 0 && v.failure == "" && len(v.ledger.Returning()) == 0
@@ -36,7 +45,7 @@ func (v *Volumes) KnowsAll() bool {
 func (v View) Sync(s *framework.Session) {
 	v.link.Send(s, func() *wire.SyncVolumes {
 		managed := v.managedVolumes()
-		managed.WithRoom = v.needsRoom()
+		managed.WithRoom = v.needsRoom() || !v.HasReported(v.roomWanted)
 		return &wire.SyncVolumes{Managed: managed}
 	})
 }

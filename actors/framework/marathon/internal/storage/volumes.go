@@ -38,6 +38,8 @@ type Volumes struct {
 	link volumelink.Link
 	// reported is the number of the request to which the last report has responded; 0 before the first.
 	reported uint64
+	// roomWanted is the number of the last request that must ask for the free resources.
+	roomWanted uint64
 	// haste is the number of further requests that may follow each other quickly.
 	haste int
 	// deferred contains the calls that wait for a response, oldest first.

@@ -1,12 +1,9 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
 
-	"github.com/troupe-project/troupe/cluster/explain"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 )
@@ -18,27 +15,6 @@ func NamedVolumes(ctx context.Context, client marathonapi.Client, app marathonap
 	}
 	volumes, err := client.Volumes(ctx)
 	return slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return !slices.Contains(v.Apps, app.ID) }), err
-}
-
-// explainVolumes adds the problems of an app's named volumes that the explanation doesn't contain yet.
-func explainVolumes(e *explain.Explanation, volumes []marathonapi.Volume) {
-	for _, volume := range volumes {
-		if volume.Problem != "" {
-			explainVolume(e, volume.Problem)
-		}
-	}
-}
-
-// explainVolume adds a problem that Marathon has described. Its last sentence or clause can be advice.
-func explainVolume(e *explain.Explanation, problem string) {
-	reason, advice, found := strings.Cut(problem, ". ")
-	if !found {
-		reason, advice, _ = strings.Cut(problem, "; ")
-	}
-	advice = cmp.Or(advice, "Show the volumes: troupe volume list")
-	if !slices.ContainsFunc(e.Reasons, func(other *explain.Reason) bool { return other.Text == reason }) {
-		e.Because("volume", reason, strings.ToUpper(advice[:1])+advice[1:])
-	}
 }
 
 // OwnVolumesAt returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
 
 // Declared changes apps and pods to complete definitions.
@@ -119,14 +120,14 @@ func (c *Change) StateOf(ctx context.Context, part *pb.Part, t *pb.Target) strin
 	if *c.Detach {
 		return "deploying"
 	}
-	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
+	app, err := c.App(ctx, t.Id, marathonapi.EmbedDiagnosis)
 	if t.Pod {
-		pod, _ := c.Pod(ctx, t.Id, marathonapi.EmbedPodRollout) // The operation has shown that it runs.
-		app.Rollout = pod.Rollout
+		pod, _ := c.Pod(ctx, t.Id, marathonapi.EmbedDiagnosis) // The operation has shown that it runs.
+		app.Diagnosis = pod.Diagnosis
 	}
 	switch {
-	case part.State == pb.Part_PAUSED && app.Rollout.AwaitsPromotion():
-		return cli.Printable(app.Gate()) + ". " + PromotionAdvice(app.Rollout.Canaries[0].AppID, app.Rollout)
+	case part.State == pb.Part_PAUSED && (app.Reason(appstate.Canary) != nil || app.Diagnosis.Diagnosis == nil):
+		return DescribeCanaries(app)
 	case err != nil:
 	case app.TasksFinished >= max(app.Instances, 1) || app.IsReleaseStep():
 		return finished

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -250,8 +251,7 @@ func (c *Change) reasonOf(ctx context.Context, t *pb.Target, f *pb.Failure) stri
 		return DescribeCrash(f.Task.GetMessage(), f.Task.GetState(), int(f.Count))
 	case pb.Failure_STALLED:
 		if c.statuses[statusKey(t)] == "" || !c.request.Rollback { // After a rollback, only the last status line has the reason.
-			waits, _ := ReadWaits(ctx, c.API) // The failure matters more.
-			c.describe(ctx, t, waits)
+			c.describe(ctx, t)
 		}
 		return strings.TrimSuffix(fmt.Sprintf("no progress for %v: %s", *c.Timeout, c.statuses[statusKey(t)]), ": ")
 	case pb.Failure_ABORTED:
@@ -259,7 +259,7 @@ func (c *Change) reasonOf(ctx context.Context, t *pb.Target, f *pb.Failure) stri
 	case pb.Failure_DELETED:
 		return "it was deleted meanwhile"
 	case pb.Failure_INTERRUPTED:
-		return InterruptedUpdate + ". " + ResumeAdvice(t.Id)
+		return marathonapi.Describe(appstate.InterruptedUpdate(t.Id))
 	}
 	if t.Goal == pb.Target_STOPPED {
 		return "it was started again meanwhile"
@@ -324,9 +324,10 @@ func quoted(lines []string) (all string) {
 }
 
 func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
-	switch app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout); {
-	case app.IsHalted():
-		return haltAdvice(t.Id)
+	switch app, err := c.App(ctx, t.Id, marathonapi.EmbedDiagnosis); {
+	case app.Reason(appstate.Halted) != nil:
+		halted := marathonapi.Describe(app.Reason(appstate.Halted))
+		return strings.ToUpper(halted[:1]) + halted[1:]
 	case t.Before == nil || cli.IsNotFound(err) && !t.Pod:
 		return "The app was not created. Fix it and run the command again."
 	}
@@ -335,7 +336,7 @@ func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
 
 // advise returns the state of the old instances and the next step, for a failed app that is not rolled back.
 func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string {
-	app, _ := c.App(ctx, t.Id, marathonapi.EmbedRollout) // The failure matters more.
+	app, _ := c.App(ctx, t.Id, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis) // The failure matters more.
 	id := cli.Printable(t.Id)
 	serving, before := app.OldInstances(t.Version), int(t.Before.GetRunning())
 	if t.Repeated { // An instance of the failing version may have been running at the start.
@@ -346,11 +347,11 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	switch {
 	case app.Rollout.IsAtGate():
 		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
-	case app.LostHost() != "":
+	case app.Reason(appstate.Unreachable) != nil && app.HasPersistentVolume():
 		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
 	case slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }): // explainRemoved adds how to restore it.
 		return "Fix it and run the command again."
-	case app.Rollout.Abandoned > 0 && before <= 0:
+	case app.Reason(appstate.NotRestarted) != nil && before <= 0:
 		return "Its restart policy doesn't replace failed instances. Change it, or run it again: troupe app start " + id
 	case before == 0 && (t.Before == nil || version == ""):
 		return "Fix it and run the command again, or delete the app: troupe app delete --force " + id
@@ -370,7 +371,8 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	if d, _ := c.Deployment(ctx, t.DeploymentId); t.Repeated && len(c.Op.Parts) > 1 && len(d.AffectedApps) > 1 {
 		id = strings.TrimSpace(id + " " + version)
 	}
-	if part.Failure.GetKind() == pb.Failure_STALLED && app.Rollout.Verdict() == "" { // Without a verdict, Marathon still protects the deployment.
+	// Without a verdict, Marathon still protects the deployment.
+	if part.Failure.GetKind() == pb.Failure_STALLED && app.Reason(appstate.RolloutFailed) == nil {
 		return state + " Fix it and update again with --force, or go back: troupe app rollback --force " + id
 	}
 	return state + " Fix it and update again, or go back: troupe app rollback " + id

@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -145,18 +143,8 @@ func awaitDeployment(ctx context.Context, client marathonapi.Client, begun begun
 			}
 		}
 		advice = cancelAdvice(deployments[at])
-		waits, err := ReadWaits(ctx, client)
-		if err != nil && ctx.Err() == nil {
-			return err
-		}
-		progress := fmt.Sprintf("waiting for the deployment, step %d of %d", deployments[at].CurrentStep, deployments[at].TotalSteps)
-		for _, app := range deployments[at].AffectedApps {
-			if waits[app] != "" {
-				progress += "; " + cli.Printable(app) + " is " + waits[app]
-			} else if found, err := client.App(ctx, app); err == nil && describeWait(found) != "" {
-				progress += "; " + describeWait(found)
-			}
-		}
+		progress := fmt.Sprintf("waiting for the deployment, step %d of %d", deployments[at].CurrentStep, deployments[at].TotalSteps) +
+			describeObstacles(ctx, client, deployments[at])
 		what.Store(&progress)
 		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return interrupted()
@@ -164,15 +152,14 @@ func awaitDeployment(ctx context.Context, client marathonapi.Client, begun begun
 	}
 }
 
-// describeWait returns why a deployment waits for the existing instances of an app; empty if no reason is known.
-func describeWait(a marathonapi.App) string {
-	switch {
-	case a.LostHost() != "":
-		return cli.Printable(a.ID) + " is " + a.LostHost()
-	case a.FailedCheck() != "":
-		return "health check of " + cli.Printable(a.ID) + " fails: " + a.FailedCheck()
+// describeObstacles returns a clause for each of the first apps of a deployment that has a blocking reason.
+func describeObstacles(ctx context.Context, client marathonapi.Client, d marathonapi.Deployment) (clauses string) {
+	for _, id := range d.AffectedApps[:min(len(d.AffectedApps), maxDescribed)] {
+		if app, _ := client.App(ctx, id, marathonapi.EmbedDiagnosis); app.Obstacle() != nil { // A deleted app has none.
+			clauses += "; " + cli.Printable(id) + " is " + app.Status()
+		}
 	}
-	return ""
+	return clauses
 }
 
 // cancelAdvice returns advice on how to end a deployment.
@@ -210,10 +197,6 @@ func explainConflict(ctx context.Context, client marathonapi.Client, refused err
 }
 
 func explainLock(ctx context.Context, client marathonapi.Client, locked *LockedError) error {
-	waits, err := ReadWaits(ctx, client)
-	if err != nil {
-		return cli.ForScripts(cli.Refused(locked))
-	}
 	all, _ := client.Deployments(ctx) // Marathon's message is sufficient.
 	text := "another deployment is in progress"
 	for _, d := range all {
@@ -221,10 +204,7 @@ func explainLock(ctx context.Context, client marathonapi.Client, locked *LockedE
 			continue
 		}
 		locked.deployments = append(locked.deployments, d)
-		text += " (" + d.ID + ")"
-		for _, app := range d.AffectedApps {
-			text += "; " + cli.Printable(app) + " is " + cmp.Or(waits[app], "deploying")
-		}
+		text += " (" + d.ID + ") for " + listOf(slices.Concat(d.AffectedApps, d.AffectedPods)) + describeObstacles(ctx, client, d)
 	}
 	if len(locked.deployments) == 0 {
 		return cli.ForScripts(cli.Refused(locked))
@@ -235,31 +215,4 @@ func explainLock(ctx context.Context, client marathonapi.Client, locked *LockedE
 	}
 	locked.error = fmt.Errorf("%s. %s, or use --force to replace it with this change", text, strings.ToUpper(next[:1])+next[1:])
 	return cli.ForScripts(cli.Refused(locked))
-}
-
-// ReadWaits returns what the apps in the launch queue are waiting for, by their IDs.
-func ReadWaits(ctx context.Context, client marathonapi.Client) (map[string]string, error) {
-	queue, err := client.Queue(ctx)
-	if err != nil {
-		return nil, err
-	}
-	waits := map[string]string{}
-	for _, item := range queue {
-		if !item.Delay.Overdue {
-			waits[item.App.ID] = fmt.Sprintf("delayed for %v because its tasks fail", time.Duration(item.Delay.TimeLeftSeconds+1)*time.Second)
-			continue
-		}
-		if item.VolumeProblem != "" {
-			waits[item.App.ID] = "waiting: " + cli.Printable(item.VolumeProblem)
-			continue
-		}
-		text := "waiting for offers"
-		for _, reason := range item.ProcessedOffersSummary.RejectSummaryLastOffers {
-			if reason.Declined > 0 {
-				text += fmt.Sprintf(", %d of them with %s", reason.Declined, reason.Reason)
-			}
-		}
-		waits[item.App.ID] = text
-	}
-	return waits, nil
 }

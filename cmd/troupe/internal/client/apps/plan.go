@@ -30,6 +30,11 @@ type PlannedService struct {
 	// BalancerPorts are the fixed ports of the app that load balancers have, as host:port.
 	BalancerPorts []string
 	NewImages     []string // NAME@DIGEST
+	// Blocked is the JSON of pb.BlockedUpdate; nil unless the update will wait for the place of an old instance.
+	Blocked *struct {
+		Reason struct{ Text, Advice string }
+		CPUs   float64
+	}
 	// PredecessorImage is the image of the removed app whose data this new app takes over.
 	PredecessorImage string
 	gates            plannedGates

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -25,27 +24,23 @@ func changeWith(t *testing.T, app string) *Change {
 	return &Change{Rollouts: MarathonAt(marathon.URL).Awaiting(), Op: &pb.Operation{}, statuses: map[string]string{}}
 }
 
-// A command that waits for an unreachable host names it.
-func TestWaitNamesUnreachableHost(t *testing.T) {
-	c := changeWith(t, `{"id": "/db", "instances": 1, "version": "2", "deployments": [{"id": "1"}],
-		"tasks": [{"id": "db.1", "state": "TASK_UNREACHABLE", "host": "attic", "version": "1", "localVolumes": [{}]}]}`)
-	const want = "/db: 0 of 1 new instances ready; waiting for the unreachable host attic, which has its persistent volumes"
-	if got, hasReason := c.describe(t.Context(), &pb.Target{Id: "/db", Version: "2"}, nil); got != want || !hasReason {
-		t.Errorf("got %q, %t; want %q", got, hasReason, want)
-	}
-}
-
-// All apps of a deployment report its gate, but the progress line begins with the app that the gate belongs to.
-func TestProgressNamesOwnerOfGate(t *testing.T) {
-	for rollout, want := range map[string]string{
-		`"releases": [{"appId": "/web", "state": "running", "host": "attic"}]`: "/web: the release is running on attic",
-		`"releases": [{"appId": "/db", "state": "running", "host": "attic"}]`:  "/db: the release is running on attic",
-		`"canaries": [{"appId": "/db"}, {"appId": "/web", "instances": 1}]`:    "/web: 0 of 1 canaries ready",
-		`"canaries": [{"appId": "/web", "instances": 1, "ready": 1}]`:          "/web: canaries ready, waiting for promotion",
+// The progress line shows Marathon's reasons. All apps of a deployment report its gate, but only the gate's own app has the reason.
+func TestProgressShowsReasons(t *testing.T) {
+	const check = `{"code": "unhealthy", "text": "its health check fails", "blocking": true}`
+	for _, test := range []struct {
+		reasons, want string
+		hasReason     bool
+	}{
+		{``, "/db: 0 of 1 new instances ready; 0 old instances still running", false},
+		{`{"code": "deploying", "text": "a note"}, ` + check, "/db: 0 of 1 new instances ready; its health check fails", true},
+		{`{"code": "release", "subject": "/web", "text": "the release of /web runs", "blocking": true}`, "/db: the release of /web runs", false},
+		{`{"code": "release", "subject": "/db", "text": "the release runs", "blocking": true}`, "/db: the release runs", true},
+		{`{"code": "canary", "text": "0 of 1 canaries ready", "blocking": true}, ` + check, "/db: 0 of 1 canaries ready; its health check fails", true},
+		{`{"code": "dependency", "text": "its update waits for /web", "blocking": true}`, "/db: its update waits for /web", false},
 	} {
-		c := changeWith(t, `{"id": "/db", "rollout": {`+rollout+`}}`)
-		if got, _ := c.describe(t.Context(), &pb.Target{Id: "/db"}, nil); got != want {
-			t.Errorf("got %q, want %q", got, want)
+		c := changeWith(t, `{"id": "/db", "instances": 1, "diagnosis": {"reasons": [`+test.reasons+`]}}`)
+		if got, hasReason := c.describe(t.Context(), &pb.Target{Id: "/db"}); got != test.want || hasReason != test.hasReason {
+			t.Errorf("got %q, %t; want %q, %t", got, hasReason, test.want, test.hasReason)
 		}
 	}
 }
@@ -62,25 +57,17 @@ func TestFailureCountsOnlyOldInstances(t *testing.T) {
 // The progress of a rollback neither replaces the reason of the failure, nor repeats it.
 func TestRollbackKeepsReasonOfFailure(t *testing.T) {
 	const rest = `"id": "/db", "instances": 1, "tasksRunning": 2, "tasks": [{"state": "TASK_RUNNING", "version": "1"},
-		{"state": "TASK_RUNNING", "version": "2", "healthCheckResults": [{"lastFailureCause": "500"}]}]}`
-	c, update := changeWith(t, `{"version": "2", `+rest), &pb.Target{Id: "/db", Version: "2"}
-	c.describe(t.Context(), update, nil)
+		{"state": "TASK_RUNNING", "version": "2"}]}`
+	const check = `"diagnosis": {"reasons": [{"text": "its health check fails: 500", "blocking": true}]}, `
+	c, update := changeWith(t, `{"version": "2", `+check+rest), &pb.Target{Id: "/db", Version: "2"}
+	c.describe(t.Context(), update)
 	c.Rollouts = changeWith(t, `{"version": "3", "rollout": {"ready": 1}, `+rest).Rollouts
 	c.request.Rollback, c.Timeout = true, new(time.Second)
-	c.describe(t.Context(), update, nil)
-	if got, _ := c.describe(t.Context(), &pb.Target{Id: "/db", Version: "3"}, nil); got != "/db: 1 of 1 new instances ready; 1 old instances still running" {
+	c.describe(t.Context(), update)
+	if got, _ := c.describe(t.Context(), &pb.Target{Id: "/db", Version: "3"}); got != "/db: 1 of 1 new instances ready; 1 old instances still running" {
 		t.Errorf("the rollback prints %q", got)
 	}
 	if got := c.reasonOf(t.Context(), update, &pb.Failure{Kind: pb.Failure_STALLED}); got != "no progress for 1s: its health check fails: 500" {
 		t.Errorf("the reason is %q", got)
-	}
-}
-
-func TestNoAdviceToPromoteUnreadyCanaries(t *testing.T) {
-	for phase, want := range map[string]string{"PENDING": "Wait until", "FAILED": "Apply a corrected"} {
-		got := PromotionAdvice("/db", marathonapi.Rollout{Phase: phase, Canaries: []marathonapi.Canaries{{Instances: 1}}})
-		if !strings.Contains(got, want) {
-			t.Errorf("%s: %s", phase, got)
-		}
 	}
 }

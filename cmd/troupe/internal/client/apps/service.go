@@ -257,3 +257,8 @@ func (s services) Find(wanted *Definition) *Definition {
 	}
 	return s.Definitions[i]
 }
+
+// HasComputedInstances reports whether Marathon determines the number of instances of a definition.
+func HasComputedInstances(definition map[string]any) bool {
+	return definition["everyAgent"] == true || definition["autoscale"] != nil
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
 
 // This file shows what an operation is waiting for.
@@ -53,7 +53,6 @@ func (l *statusLine) update(ctx context.Context) {
 		return
 	}
 	l.updated = time.Now()
-	waits, _ := ReadWaits(ctx, l.API) // The next request reports errors.
 	var texts []string
 	for _, part := range l.Op.Parts {
 		switch {
@@ -67,7 +66,7 @@ func (l *statusLine) update(ctx context.Context) {
 			if part.State != pb.Part_DEPLOYING || t.Done || len(texts) >= maxDescribed {
 				continue
 			}
-			text, hasReason := l.describe(ctx, t, waits)
+			text, hasReason := l.describe(ctx, t)
 			if texts = append(texts, text); hasReason {
 				l.text.Store(&text)
 				return
@@ -80,42 +79,37 @@ func (l *statusLine) update(ctx context.Context) {
 }
 
 // describe returns a line with the progress of an app. hasReason reports whether a reason for its delay is known.
-func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]string) (text string, hasReason bool) {
+func (c *Change) describe(ctx context.Context, t *pb.Target) (text string, hasReason bool) {
 	id := cli.Printable(t.Id)
 	if t.Goal != pb.Target_DEPLOYED {
 		return "waiting for the instances of " + id + " to exit", false
 	}
-	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
+	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
 	if err != nil { // It can be a pod.
 		return id + ": waiting for the deployment", false
 	}
 	if last := c.statuses[statusKey(t)]; last != "" && app.Version > t.Version { // Its rollback has just begun.
 		return id + ": " + last, false
 	}
-	check, old := app.FailedCheck(), app.OldInstances(t.Version)
-	if app.Rollout.Ready >= app.Instances && !app.Rollout.IsAtGate() { // All other instances are about to stop.
-		check, old = "", max(0, app.TasksRunning-app.Rollout.Ready)
-	} else if check != "" {
-		check = "its health check fails: " + check
-	}
-	reason := cmp.Or(app.LostHost(), pullProgress(ctx, c.API, app, t.Version), app.Rollout.Pulling(), waits[app.ID], check,
-		app.Rollout.Refusal(), app.UnreachableHost())
-	status, prefix := reason, fmt.Sprintf("%s: %d of %d new instances ready; ", id, app.Rollout.Ready, app.Instances)
-	switch gate := app.Gate(); {
-	case gate != "" && reason != "" && len(app.Rollout.Canaries) > 0:
-		status, prefix = gate+"; "+reason, id+": "
-	case gate != "":
-		c.statuses[statusKey(t)] = cli.Printable(gate)
-		app.ID = app.GateOwner() // The line is about the app that has the release or the canaries.
-		return cli.Printable(app.ID + ": " + app.Gate()), reason != ""
-	case reason == "":
-		status = fmt.Sprintf("%d old instances still running", old)
-		if awaited := awaitedApps(ctx, c.API, app); awaited != "" {
-			status, prefix = "its update waits for "+awaited, id+": "
-		}
+	gate, awaited := app.Reason(appstate.Release, appstate.Canary), app.Reason(appstate.Dependency)
+	obstacle := app.Obstacle(appstate.Release, appstate.Canary, appstate.Dependency)
+	status := cmp.Or(pullProgress(ctx, c.API, app, t.Version), obstacle.GetText())
+	prefix, hasReason := fmt.Sprintf("%s: %d of %d new instances ready; ", id, app.Rollout.Ready, app.Instances), status != ""
+	switch {
+	case gate.GetCode() == appstate.Canary && hasReason:
+		status, prefix = gate.Text+"; "+status, id+": "
+	case gate != nil: // All apps of the deployment report it, but the line is about its own app.
+		status, prefix, hasReason = gate.Text, id+": ", gate.Subject == t.Id
+	case hasReason:
+	case awaited != nil:
+		status, prefix = awaited.Text, id+": "
+	case app.Rollout.Ready >= app.Instances: // All other instances are about to stop.
+		status = fmt.Sprintf("%d old instances still running", max(0, app.TasksRunning-app.Rollout.Ready))
+	default:
+		status = fmt.Sprintf("%d old instances still running", app.OldInstances(t.Version))
 	}
 	c.statuses[statusKey(t)] = cli.Printable(status)
-	return prefix + c.statuses[statusKey(t)], reason != ""
+	return prefix + c.statuses[statusKey(t)], hasReason
 }
 
 // statusKey distinguishes the update of an app from its rollback.
@@ -134,21 +128,6 @@ func pullProgress(ctx context.Context, client marathonapi.Client, app marathonap
 		}
 	}
 	return ""
-}
-
-// awaitedApps lists the apps that the deployment is updating before app; empty if the update of app has begun.
-func awaitedApps(ctx context.Context, client marathonapi.Client, app marathonapi.App) string {
-	if len(app.Dependencies) == 0 || len(app.Deployments) == 0 {
-		return ""
-	}
-	d, _ := client.Deployment(ctx, app.Deployments[0].ID) // The next request reports errors.
-	var ids []string
-	for _, action := range d.CurrentActions {
-		if action.App != "" && d.StepOf(app.ID) > d.CurrentStep && !slices.Contains(ids, action.App) {
-			ids = append(ids, action.App)
-		}
-	}
-	return strings.Join(ids, ", ")
 }
 
 func describeHold(hold *pb.Hold) string {

@@ -31,9 +31,10 @@ type App struct {
 	Scaling       []ScalingNote
 	Names         Names
 	Domains       []Domain
-	UnservedPorts []int
 	Rollout       Rollout
 	UnusedVolumes []string
+	State         string
+	Diagnosis     Diagnosis
 
 	text json.RawMessage
 }
@@ -63,10 +64,7 @@ type Task struct {
 	Primary                                  *bool // nil unless it has the check for the primary
 	Canary, Leaving                          bool
 	LocalVolumes                             []LocalVolume
-	HealthCheckResults                       []struct {
-		Alive                                       bool
-		FirstSuccess, LastFailure, LastFailureCause string
-	}
+	HealthCheckResults                       []struct{ Alive bool }
 }
 
 // IsPrimary reports whether the name of an app with members leads to this task.
@@ -78,11 +76,10 @@ type LocalVolume struct{ ContainerPath, PersistenceID string }
 // TaskFailure describes the last task of an app that has ended by itself.
 type TaskFailure struct {
 	Host, Message, State, TaskID, Timestamp, Version string
-	Termination                                      *builtin.Termination
 }
 
 // ScalingNote is Marathon's explanation of everyAgent, autoscale or priority.
-type ScalingNote struct{ Kind, Text, Advice string }
+type ScalingNote struct{ Text string }
 
 // Names describes how clients on the network "troupe" reach an app.
 type Names struct {
@@ -98,7 +95,8 @@ const (
 	EmbedImages        Embed = "app.images"
 	EmbedScaling       Embed = "scaling"
 	EmbedNames         Embed = "app.names"
-	EmbedDomains       Embed = "app.domains" // with UnservedPorts
+	EmbedDomains       Embed = "app.domains"
+	EmbedDiagnosis     Embed = "diagnosis" // with State
 	EmbedRollout       Embed = "app.rollout"
 	EmbedUnusedVolumes Embed = "app.unusedVolumes"
 	EmbedTasks         Embed = "apps.tasks"
@@ -167,12 +165,8 @@ type Pod struct {
 		Status, AgentHostname string
 		LocalVolumes          []LocalVolume
 	}
-	Scaling []ScalingNote // with EmbedScaling
-	Rollout Rollout       // with EmbedPodRollout
+	Diagnosis Diagnosis // with EmbedDiagnosis
 }
-
-// EmbedPodRollout is EmbedRollout for a pod.
-const EmbedPodRollout Embed = "pod.rollout"
 
 // Pods returns the states of all pods.
 func (c Client) Pods(ctx context.Context) (pods []Pod, err error) {

@@ -1,100 +1,62 @@
 package marathonapi
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appstate"
-	"github.com/troupe-project/troupe/messages/termination"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/reason"
 )
 
-// This file derives the state of an app from its fields, so that all commands describe it in the same way.
+// This file renders the state and the reasons that Marathon reports with EmbedDiagnosis. Other versions of Marathon report none.
 
-// Status describes the state of an app in a few words. waits contains what apps in the launch queue wait for, by ID.
-func (a App) Status(waits map[string]string) string {
-	switch {
-	case a.LostHost() != "":
-		return a.LostHost()
-	case a.Rollout.IsAtGate():
-		return cli.Printable(a.Gate())
-	case waits[a.ID] != "":
-		return waits[a.ID]
-	}
-	last, r := a.LastTaskFailure, a.Rollout
-	status := &pb.AppStatus{
-		App:     &pb.App{Instances: new(int32(a.Instances)), Version: &a.Version, EveryAgent: new(a.IsComputed())},
-		Running: int32(a.TasksRunning), Finished: int32(a.TasksFinished), Deployments: make([]string, len(a.Deployments)),
-		LastFailure: &pb.TaskFailure{State: &last.State, Version: &last.Version, Termination: a.LastEnd()},
-		Rollout: &pb.Rollout{
-			Phase: pb.RolloutRecord_Phase(pb.RolloutRecord_Phase_value[r.Phase]), Ready: int32(r.Ready), Failures: int32(r.Failures), Abandoned: int32(r.Abandoned),
-		},
-	}
-	if state := appstate.Of(status); state != appstate.Waiting {
-		return state
-	}
-	return "starting" // The missing instances aren't in the launch queue, so they have been launched.
+// Diagnosis decodes the message. Its getters also work if Marathon has sent none.
+type Diagnosis struct{ *pb.Diagnosis }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (d *Diagnosis) UnmarshalJSON(text []byte) error {
+	d.Diagnosis = &pb.Diagnosis{}
+	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, d.Diagnosis)
 }
 
-// GateOwner returns the app whose release or canaries Gate describes. It can be another app of the same deployment.
-func (a App) GateOwner() string {
-	r := a.Rollout
-	switch incomplete := slices.IndexFunc(r.Canaries, Canaries.AreIncomplete); {
-	case len(r.Releases) > 0:
-		return r.Releases[0].AppID
-	case incomplete >= 0:
-		return r.Canaries[incomplete].AppID
-	case len(r.Canaries) == 0 || slices.ContainsFunc(r.Canaries, func(c Canaries) bool { return c.AppID == a.ID }):
-		return a.ID
-	}
-	return r.Canaries[0].AppID
+// Reason returns the first reason with one of the codes; nil if there is none.
+func (a App) Reason(codes ...string) *reason.Reason {
+	return reason.Find(a.Diagnosis.GetReasons(), codes...)
 }
 
-// Gate describes the release or canaries for which the deployment of an app waits; empty if there are none.
-func (a App) Gate() string {
-	r, ofOwner := a.Rollout, ""
-	if owner := a.GateOwner(); owner != a.ID {
-		ofOwner = " of " + owner
-	}
-	switch incomplete := slices.IndexFunc(r.Canaries, Canaries.AreIncomplete); {
-	case len(r.Releases) > 0 && r.Releases[0].State == "waiting":
-		return "the release" + ofOwner + " is waiting: " + r.Releases[0].Message
-	case len(r.Releases) > 0:
-		return "the release" + ofOwner + " is " + r.Releases[0].State + " on " + target.Host(r.Releases[0].Host)
-	case len(r.Canaries) == 0:
-		return ""
-	case incomplete >= 0:
-		return fmt.Sprintf("%d of %d canaries%s ready", r.Canaries[incomplete].Ready, r.Canaries[incomplete].Instances, ofOwner)
-	case r.PromotionAt != "":
-		return "canaries" + ofOwner + " ready, promotion at " + r.PromotionAt
-	}
-	return "canaries" + ofOwner + " ready, waiting for promotion"
-}
-
-// FailedCheck returns the cause of a failed health check of the first unhealthy instance; empty: none is known.
-func (a App) FailedCheck() string {
-	for _, task := range a.Tasks {
-		for _, result := range task.HealthCheckResults {
-			if !result.Alive && result.LastFailureCause != "" {
-				return text.FirstLine(result.LastFailureCause)
-			}
+// Obstacle returns the first blocking reason that has none of the codes; nil if there is none.
+func (a App) Obstacle(except ...string) *reason.Reason {
+	for _, one := range a.Diagnosis.GetReasons() {
+		if one.Blocking && !slices.Contains(except, one.Code) {
+			return one
 		}
 	}
-	return ""
+	return nil
 }
 
-// LostHost describes the unreachable host that has the volumes of an instance; empty if there is none.
-func (a App) LostHost() string {
-	hasVolumes := slices.ContainsFunc(a.Container.Volumes, func(v Mount) bool { return v.Persistent != nil })
-	for _, task := range a.Tasks {
-		if task.State == "TASK_UNREACHABLE" && (hasVolumes || len(task.LocalVolumes) > 0) {
-			return "waiting for the unreachable host " + cli.Printable(target.Host(task.Host)) + ", which has its persistent volumes"
-		}
+// Status returns the state of an app with its main reason; empty if Marathon reports none.
+func (a App) Status() string {
+	if main := cmp.Or(a.Obstacle(), a.Reason(appstate.Starting)); main != nil {
+		return cli.Printable(a.State + ": " + main.Text)
 	}
-	return ""
+	return cli.Printable(a.State)
+}
+
+// StatusAndCount returns a text such as "running, 2 of 2 instances".
+func (a App) StatusAndCount() string {
+	return strings.TrimPrefix(fmt.Sprintf("%s, %d of %d instances", a.Status(), a.TasksRunning, a.Instances), ", ")
+}
+
+// Describe returns the text of a reason with its instructions.
+func Describe(one *reason.Reason) string {
+	return cli.Printable(strings.TrimSuffix(one.GetText()+". "+one.Instructions(), ". "))
 }
 
 // UnreachableHost describes the first instance on an unreachable host; empty if there is none.
@@ -127,28 +89,6 @@ func (a App) HasLiveTasks() bool {
 	return false
 }
 
-// HasOutdatedInstances reports whether instances of an earlier configuration still run.
-func (a App) HasOutdatedInstances() bool {
-	for _, task := range a.Tasks {
-		if task.State == "TASK_RUNNING" && task.Version < a.VersionInfo.LastConfigChangeAt { // Versions are times.
-			return true
-		}
-	}
-	return false
-}
-
-// IsInterrupted reports whether an app has outdated instances that no deployment replaces. An app with everyAgent never counts, because
-// even a complete update leaves its outdated instances on deactivated agents.
-func (a App) IsInterrupted() bool {
-	return len(a.Deployments) == 0 && a.Instances > 0 && !a.EveryAgent && a.HasOutdatedInstances()
-}
-
-// IsHalted reports whether Marathon has stopped the app's deployment after a failure without undoing it.
-func (a App) IsHalted() bool {
-	abort := a.Rollout.Abort
-	return abort != nil && slices.ContainsFunc(a.Deployments, func(d struct{ ID string }) bool { return d.ID == abort.DeploymentID })
-}
-
 // IsStoppedService reports whether an app is a service of Compose with 0 instances. This includes release steps.
 func (a App) IsStoppedService() bool {
 	return a.Labels[pb.ComposeLabel] != "" && a.Instances == 0 && !a.IsComputed()
@@ -157,9 +97,4 @@ func (a App) IsStoppedService() bool {
 // HasNoReplicas reports whether the file of an app has asked for 0 instances.
 func (a App) HasNoReplicas() bool {
 	return a.VersionInfo.AppliedInstances != nil && *a.VersionInfo.AppliedInstances == 0
-}
-
-// LastEnd returns how the task of LastTaskFailure has ended.
-func (a App) LastEnd() *termination.Termination {
-	return a.LastTaskFailure.Termination.Or(a.LastTaskFailure.Message)
 }

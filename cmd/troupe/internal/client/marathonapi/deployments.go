@@ -57,28 +57,3 @@ func (c Client) Deployment(ctx context.Context, id string) (Deployment, error) {
 	}
 	return Deployment{}, err
 }
-
-// QueueItem is an app in the launch queue.
-type QueueItem struct {
-	App, Pod      struct{ ID string }
-	Count         int
-	VolumeProblem string
-	Delay         struct {
-		TimeLeftSeconds int
-		Overdue         bool
-	}
-	ProcessedOffersSummary struct {
-		ProcessedOffersCount    int
-		RejectSummaryLastOffers []struct {
-			Reason              string
-			Declined, Processed int
-		}
-	}
-}
-
-// Queue returns the apps and pods whose instances wait for their launch.
-func (c Client) Queue(ctx context.Context) ([]QueueItem, error) {
-	var found struct{ Queue []QueueItem }
-	err := c.Get(ctx, "/v2/queue", &found)
-	return found.Queue, err
-}

@@ -31,7 +31,6 @@ type Spec struct {
 	PortDefinitions []struct{ Port int }
 	HealthChecks    []HealthCheck
 	Release         *struct{ Cmd, Args any }
-	UpgradeStrategy struct{ MinimumHealthCapacity, MaximumOverCapacity float64 }
 }
 
 // Container is the container of an app.
@@ -89,6 +88,11 @@ func (s Spec) IsChecked() bool {
 
 // IsProtected reports whether the app's domains need a password, or allow only some clients.
 func (s Spec) IsProtected() bool { return s.Labels[pb.PasswordLabel]+s.Labels[pb.AllowLabel] != "" }
+
+// HasPersistentVolume reports whether the app's instances can only run on the hosts of their volumes.
+func (s Spec) HasPersistentVolume() bool {
+	return slices.ContainsFunc(s.Container.Volumes, func(m Mount) bool { return m.Persistent != nil })
+}
 
 // HasWritableMount reports whether the app can write to a volume or a path of its host.
 func (s Spec) HasWritableMount() bool {

@@ -3,7 +3,6 @@ package preflight
 import (
 	"context"
 	"errors"
-	"iter"
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
@@ -22,11 +21,9 @@ type agent struct {
 	Active            bool
 	Attributes        map[string]any
 	Resources         struct {
-		Demand
 		GPUs  float64
 		Ports string
 	}
-	Used Demand `json:"used_resources"`
 }
 
 // ListAgents returns the agents of the service's cluster.
@@ -46,18 +43,6 @@ func AgentsAt(ctx context.Context, leader cli.Endpoint) Agents {
 		return Agents{}
 	}
 	return Agents{leader.Access, listed.Slaves}
-}
-
-// Free iterates over the IDs of the active agents, with the resources that no task uses.
-func (a Agents) Free() iter.Seq2[string, Demand] {
-	return func(yield func(string, Demand) bool) {
-		for _, one := range a.list {
-			total := one.Resources
-			if one.Active && !yield(one.ID, Demand{CPUs: total.CPUs - one.Used.CPUs, Mem: total.Mem - one.Used.Mem, Disk: total.Disk - one.Used.Disk}) {
-				return
-			}
-		}
-	}
 }
 
 // Hosts returns the number of hosts with an active agent; 0 if it is unknown.
@@ -81,10 +66,6 @@ func (a Agents) NameOf(hostname string) string {
 	}
 	return hostname
 }
-
-// EnableGPUs is the advice for agents that don't offer the GPUs of their hosts.
-const EnableGPUs = "On each host with GPUs and the Nvidia driver, add `isolation: auto,gpu/nvidia` to " +
-	"/etc/troupe/agent.yaml, and restart troupe-agent. Other apps can then use that host only if Marathon has --gpu_scheduling_behavior=unrestricted"
 
 // GPUs returns the number of GPUs of each agent, by ID; nil if they are unknown.
 func (a Agents) GPUs() map[string]int {

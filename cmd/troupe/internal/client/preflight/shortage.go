@@ -29,7 +29,9 @@ const maxInactive = 3
 // framework sees only offers, so it can't know these causes. allows reports whether the app or job may run on a host. hosts lists its only
 // possible hosts, if they are known. Masters of Mesos add nothing.
 func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand, allows func(host string) bool, hosts ...string) {
-	isShortage := func(r *explain.Reason) bool { return r.Advice == explain.AddRoom || r.Cause == "no_offers" }
+	isShortage := func(r *explain.Reason) bool {
+		return r.Advice == explain.AddRoom || slices.Contains([]string{"InsufficientCpus", "InsufficientMemory", "InsufficientDisk", "no_offers"}, r.Cause)
+	}
 	lacksHost := func(r *explain.Reason) bool {
 		return slices.Contains([]string{"UnfulfilledConstraint", "NoCorrespondingReservationFound", "InsufficientPorts", "volume", "no_room"}, r.Cause)
 	}
@@ -42,18 +44,19 @@ func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explan
 	if leader.Get(ctx, "/explain?"+query.Encode(), &answer) != nil || len(answer.Explanations) == 0 {
 		return
 	}
+	isAllowed := func(host explain.Value) bool { return allows(host.Text) || allows(host.Name) }
 	var inactive, others []*explain.Reason
 	for _, reason := range answer.Explanations[0].Reasons {
 		switch isInactive := reason.Cause == "deactivated" || reason.Cause == "agent_impeded"; {
 		case !isInactive && isShort:
 			others = append(others, reason)
-		case isInactive && len(reason.Values) > 0 && allows(reason.Values[0].Text) && len(inactive) < maxInactive:
+		case isInactive && len(reason.Values) > 0 && isAllowed(reason.Values[0]) && len(inactive) < maxInactive:
 			inactive = append(inactive, reason)
 		}
 	}
 	for _, reason := range e.Reasons {
 		if isShortage(reason) && others != nil {
-			reason.Advice = ""
+			reason.Advice, reason.Next = "", nil
 		}
 	}
 	e.Reasons = slices.Concat(inactive, e.Reasons, others)

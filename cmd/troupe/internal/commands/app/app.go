@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -145,7 +144,7 @@ func newAppListCommand() *cobra.Command {
 	group := command.Flags().String("group", "", "list only the apps of this group")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			found, err := way.Apps(ctx, marathonapi.EmbedLastFailure, marathonapi.EmbedRollout)
+			found, err := way.Apps(ctx, marathonapi.EmbedLastFailure, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -153,10 +152,6 @@ func newAppListCommand() *cobra.Command {
 				if found, err = inGroup(found, *group); err != nil {
 					return cli.Listed{}, err
 				}
-			}
-			waits, err := apps.ReadWaits(ctx, way.API)
-			if err == nil && slices.ContainsFunc(found, func(app marathonapi.App) bool { return app.TasksRunning < app.Instances }) {
-				err = addLostHosts(ctx, way.API, waits)
 			}
 			listed := cli.Listed{Objects: found, Table: func(out io.Writer) error {
 				table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -166,14 +161,14 @@ func newAppListCommand() *cobra.Command {
 					if len(app.HealthChecks) > 0 {
 						healthy = strconv.Itoa(app.TasksHealthy)
 					}
-					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.ID), app.TasksRunning, app.Instances, healthy, app.Status(waits))
+					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.ID), app.TasksRunning, app.Instances, healthy, cmp.Or(app.Status(), "-"))
 				}
 				return table.Flush()
 			}}
 			for _, app := range found {
 				listed.Names = append(listed.Names, app.ID)
 			}
-			return listed, err
+			return listed, nil
 		})
 	}
 	return command
@@ -253,13 +248,4 @@ func newAppDeleteCommand() *cobra.Command {
 	purge = command.Flags().Bool("purge", false, "with --group, also delete its history, jobs, secrets, volumes and images; scripts need --yes")
 	command.Example = "  troupe app delete shop/web\n  troupe app delete --group shop-pr-7 --purge"
 	return command
-}
-
-// addLostHosts adds the apps that wait for the host of their volumes to waits. The launch queue does not name that host.
-func addLostHosts(ctx context.Context, client marathonapi.Client, waits map[string]string) error {
-	apps, err := client.Apps(ctx, marathonapi.EmbedTasks)
-	for _, app := range apps {
-		waits[app.ID] = cmp.Or(app.LostHost(), waits[app.ID])
-	}
-	return err
 }

@@ -13,7 +13,7 @@ func TestShowPrintsFirstLineOfFailure(t *testing.T) {
 	app.LastTaskFailure.State = "TASK_FAILED"
 	app.LastTaskFailure.Message = "Memory limit exceeded: Requested: 64MB Maximum Used: 64MB\n\nMEMORY STATISTICS: \ncache 0\n"
 	var out strings.Builder
-	if err := printApp(&out, app, nil); err != nil || !strings.HasSuffix(out.String(), "Maximum Used: 64MB\n") {
+	if err := printApp(&out, app); err != nil || !strings.HasSuffix(out.String(), "Maximum Used: 64MB\n") {
 		t.Errorf("got %q, %v", &out, err)
 	}
 }

@@ -24,10 +24,10 @@ func reportState(command *cobra.Command, p apps.Marathon, id string) error {
 	if *p.Quiet {
 		return nil
 	}
-	app, err := p.App(command.Context(), id, marathonapi.EmbedRollout)
-	state := fmt.Sprintf("%s, %d of %d instances", app.Status(nil), app.TasksRunning, app.Instances)
+	app, err := p.App(command.Context(), id, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
+	state := app.StatusAndCount()
 	if app.Rollout.AwaitsPromotion() {
-		state = app.Status(nil) + ". " + apps.PromotionAdvice(app.ID, app.Rollout)
+		state = apps.DescribeCanaries(app)
 	}
 	if cli.IsNotFound(err) {
 		state, err = "deleted", nil

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -14,14 +13,12 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 // printRollout prints the verdict and the last abort of an app, and its runs, canaries and leaving instances.
 func printRollout(out io.Writer, a apps.ShownApp) {
-	if verdict := a.Rollout.Verdict(); verdict != "" {
-		fmt.Fprintln(out, "rollout:", cli.Printable(verdict))
-	}
 	if abort := a.Rollout.Abort; abort != nil {
 		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.Timestamp, cli.Printable(text.FirstLine(abort.Reason)))
 	}
@@ -41,8 +38,10 @@ func printRollout(out io.Writer, a apps.ShownApp) {
 			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.ID), cli.Printable(target.Host(task.Host)))
 		}
 	}
-	for _, line := range a.Traffic() {
-		fmt.Fprintln(out, cli.Printable(line))
+	for _, one := range a.Diagnosis.GetReasons() {
+		if one.Code == appstate.RolloutFailed || one.Code == appstate.CanaryTraffic {
+			fmt.Fprintln(out, cli.Printable(one.Text))
+		}
 	}
 }
 
@@ -75,14 +74,14 @@ also promotes the canaries of other apps in the same step of the deployment. To 
 	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx := command.Context()
-		app, err := way.App(ctx, args[0], marathonapi.EmbedRollout)
+		app, err := way.App(ctx, args[0], marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
 		switch {
 		case err != nil:
 			return err
 		case len(app.Rollout.Canaries) == 0:
-			return cli.ForScripts(cli.Refused(fmt.Errorf("%s has no canaries to promote: %s", app.ID, cmp.Or(app.Gate(), "it is "+app.Status(nil)))))
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s has no canaries to promote (%s)", app.ID, app.StatusAndCount())))
 		case slices.ContainsFunc(app.Rollout.Canaries, marathonapi.Canaries.AreIncomplete) && !*way.Force:
-			return cli.ForScripts(cli.Refused(fmt.Errorf("%s: only %s; wait, or use --force", app.ID, app.Gate())))
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s: not all canaries are ready (%s); wait, or use --force", app.ID, app.StatusAndCount())))
 		}
 		return rollOut(command, way, app.ID, requestFor("promote", app.ID, false))
 	}

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -22,13 +23,13 @@ import (
 
 func warnOfDefaults(command *cobra.Command, f apps.Rollouts, id string, change apps.PlannedService) {
 	ctx := command.Context()
-	agents := func() preflight.Agents { return preflight.ListAgents(ctx, f.Service) }
 	var warnings []string
-	if reason, cpus := f.BlockedUpdate(ctx, id, change, agents); reason != "" {
-		warnings = append(warnings, "the update will wait, because "+reason+". "+adviceForBlocked(id, cpus))
+	if b := change.Blocked; b != nil {
+		warnings = append(warnings, "the update will wait, because "+b.Reason.Text+". "+cmp.Or(adviceForCPUs(id, b.CPUs), b.Reason.Advice))
 	}
 	if next := marathonapi.SpecOf(change.After); command.Flags().Changed("domain") && servesAssignedPort(next) {
-		declared, _ := agents().ImageVolumes(ctx, next.Container.Docker.Image, appid.Parent(id), nil) // The launch reports errors.
+		agents := preflight.ListAgents(ctx, f.Service)
+		declared, _ := agents.ImageVolumes(ctx, next.Container.Docker.Image, appid.Parent(id), nil) // The launch reports errors.
 		if len(declared.Ports) > 0 {
 			warnings = append(warnings, fmt.Sprintf("the image exposes port %d, but requests for the domain go to the port in the variable PORT0; "+
 				"unless the program listens there, add --port=%[1]d", declared.Ports[0]))
@@ -39,13 +40,13 @@ func warnOfDefaults(command *cobra.Command, f apps.Rollouts, id string, change a
 	}
 }
 
-// adviceForBlocked returns the next step for an update that has no room. cpus is the reservation with which the new instance would fit. It
-// is negative if the instance lacks something other than CPUs.
-func adviceForBlocked(id string, cpus float64) string {
+// adviceForCPUs returns the next step for an update that has no room. cpus is the reservation with which the new instance would fit. If
+// it is negative, the instance lacks something else, and the result is empty.
+func adviceForCPUs(id string, cpus float64) string {
 	const usual = 0.1
 	switch cpus = math.Floor(cpus*100+0.05) / 100; {
 	case cpus < 0:
-		return apps.StopFirstAdvice
+		return ""
 	case cpus == 0:
 		return fmt.Sprintf("Only CPUs are lacking, and none are free. Run `%s`, repeat this command with --cpus=%v, and start the app again",
 			text.ShellLine("troupe", "app", "stop", "--force", id), usual)

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
 
 // This file implements --pull. An agent asks the registry for the digests, and Marathon deploys those that an app lacks.
@@ -34,13 +35,13 @@ type pulledApp struct {
 // pulledApps returns an app and the other services of its Compose project, or all apps of a group.
 func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGroup bool) (all []pulledApp, err error) {
 	read := func(id string) (pulledApp, error) {
-		app, err := client.App(ctx, id, marathonapi.EmbedImages, marathonapi.EmbedRollout)
+		app, err := client.App(ctx, id, marathonapi.EmbedImages, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
 		one := pulledApp{Definition: apps.Definition{ID: app.ID}, shown: app, images: app.Images, requested: isGroup}
 		if err != nil {
 			return one, err
 		}
 		fails := app.Rollout.Failures > 0 && app.Rollout.Ready == 0 && app.TasksFinished < app.Instances
-		one.incomplete = len(app.Deployments) > 0 || app.IsInterrupted() || fails
+		one.incomplete = len(app.Deployments) > 0 || app.Reason(appstate.Interrupted) != nil || fails
 		one.Fields = app.Fields()
 		return one, nil
 	}

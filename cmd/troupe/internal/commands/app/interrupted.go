@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
 
 // A change with --force ends the deployment in progress. Its other apps can then have new definitions and old instances.
@@ -23,8 +24,9 @@ func watchInterruptions(command *cobra.Command, p apps.Marathon) (warn func()) {
 	return func() {
 		for _, d := range before {
 			for _, id := range d.AffectedApps {
-				if app, err := p.App(ctx, id); err == nil && app.IsInterrupted() {
-					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. %s\n", cli.Printable(id), apps.InterruptedUpdate, apps.ResumeAdvice(id))
+				app, _ := p.App(ctx, id, marathonapi.EmbedDiagnosis) // A deleted app needs no warning.
+				if interrupted := app.Reason(appstate.Interrupted); interrupted != nil {
+					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s\n", cli.Printable(id), marathonapi.Describe(interrupted))
 				}
 			}
 		}

@@ -160,16 +160,15 @@ func (l instanceLogs) print(ctx context.Context) error {
 	if printed || unread != nil {
 		return unread
 	}
-	waits, err := apps.ReadWaits(ctx, l.way.API)
-	if err != nil {
-		return err
-	}
 	for _, app := range found {
 		if app.Instances == 0 {
 			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
 			continue
 		}
-		err = errors.Join(err, fmt.Errorf("no connected host has output of %s, which is %s; see `troupe why %[1]s`", app.ID, app.Status(waits)))
+		if current, failure := l.way.App(ctx, app.ID, marathonapi.EmbedDiagnosis); failure == nil {
+			app = current
+		}
+		err = errors.Join(err, fmt.Errorf("no connected host has output of %s (%s); see `troupe why %[1]s`", app.ID, app.StatusAndCount()))
 	}
 	return cli.NotFound(errors.Join(err, absent))
 }

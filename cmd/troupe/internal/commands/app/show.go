@@ -26,24 +26,22 @@ func newAppShowCommand() *cobra.Command {
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
 			found, err := way.App(ctx, args[0], marathonapi.EmbedScaling, marathonapi.EmbedImages, marathonapi.EmbedNames,
-				marathonapi.EmbedRollout, marathonapi.EmbedDomains, marathonapi.EmbedUnusedVolumes)
+				marathonapi.EmbedRollout, marathonapi.EmbedDomains, marathonapi.EmbedUnusedVolumes, marathonapi.EmbedDiagnosis)
 			if err != nil {
 				return cli.Listed{}, err
 			}
 			app := apps.ShownApp{App: found, OneOffs: oneOffs(ctx, way.API, found.ID), Ports: apps.PortsOf(ctx, way.API, found)}
-			waits, err := apps.ReadWaits(ctx, way.API)
-			if err == nil {
-				app.Volumes, err = apps.NamedVolumes(ctx, way.API, found)
-			}
-			table := func(out io.Writer) error { return printApp(out, app, waits) }
+			app.Volumes, err = apps.NamedVolumes(ctx, way.API, found)
+			table := func(out io.Writer) error { return printApp(out, app) }
 			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: table}, err
 		})
 	}
 	return command
 }
 
-func printApp(out io.Writer, a apps.ShownApp, waits map[string]string) error {
-	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.Status(waits))
+func printApp(out io.Writer, a apps.ShownApp) error {
+	title := fmt.Sprintf("%s: %d of %d instances running, %s", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.Status())
+	fmt.Fprintln(out, strings.TrimSuffix(title, ", "))
 	for _, image := range a.Images {
 		fmt.Fprintln(out, "image", cli.Printable(image))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
 	"github.com/troupe-project/troupe/messages/diff"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -232,7 +233,7 @@ func (p planner) adaptProject(ctx context.Context) error {
 	}
 	err := p.project.Adapt(ctx, composeCluster{p, agents}, compose.Agents{Hosts: agents.Hosts(), GPUs: agents.GPUs(), Ports: agents.Ports()}, pending)
 	if errors.Is(err, compose.ErrNoGPUs) {
-		err = fmt.Errorf("%w. %s", err, preflight.EnableGPUs)
+		err = fmt.Errorf("%w. %s", err, reason.EnableGPUs)
 	}
 	return withRefusalStatus(err)
 }

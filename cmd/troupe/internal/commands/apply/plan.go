@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
@@ -14,7 +13,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
 	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/diff"
@@ -287,7 +285,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		return nil, err
 	}
 	var changes []change
-	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
+	writers := writersByVolume(services)
 	for i, service := range planned {
 		one := services[i]
 		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
@@ -341,7 +339,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 			}
 		}
 		notes := slices.Concat([]string{c.Note, describeImages(service.NewImages), imageNotes[i]}, apps.Gates(service, one.id),
-			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service))
+			apps.Obstacles(service), p.describeVolumes(&c, service))
 		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
 		changes = append(changes, c)
 	}

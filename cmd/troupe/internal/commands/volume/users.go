@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
 
 // This file checks whether the apps of restored volumes run.
@@ -126,7 +127,7 @@ func awaitUsers(ctx context.Context, c volumes.Client, timeout time.Duration, ou
 		} else if waiting != "" {
 			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s hasn't started on the restored files: %s; see `troupe why %[1]s`", u.id, waiting)))
 		} else {
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s: %s, %d of %d instances", u.id, u.app.Status(nil), u.app.TasksRunning, u.app.Instances)))
+			fmt.Fprintln(out, cli.Printable(u.id+": "+u.app.StatusAndCount()))
 		}
 	}
 	return nil
@@ -151,7 +152,7 @@ func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 	defer cli.ShowActivity(func() string { return *activity.Load() })()
 	for progressed, active := time.Now(), time.Now(); ; {
 		ready := u.app.Rollout.Ready
-		if u.app, err = u.App(ctx, u.id, marathonapi.EmbedRollout); err != nil {
+		if u.app, err = u.App(ctx, u.id, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis); err != nil {
 			return "", err
 		}
 		done, starting, err := u.launchOutcome(time.Now())
@@ -164,11 +165,11 @@ func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 		if starting {
 			active = time.Now()
 		} else if time.Since(active) > launchTime {
-			return u.whyNotLaunched(ctx)
+			return u.whyNotLaunched()
 		}
 		status := fmt.Sprintf("%d of %d instances ready", u.app.Rollout.Ready, u.app.Instances)
-		if check := u.app.FailedCheck(); check != "" {
-			status += "; its health check fails: " + cli.Printable(check)
+		if check := u.app.Reason(appstate.CheckFails); check != nil {
+			status += "; " + cli.Printable(check.Text)
 		} else if u.app.Rollout.Ready >= u.app.Instances {
 			status += "; checking that they keep running"
 		}
@@ -218,16 +219,11 @@ func (u *volumeUser) launchFailure() error {
 
 // whyNotLaunched returns what an app is waiting for. The switch has reset the app's launch delay, so a new delay means that a task has
 // failed before the command's first request.
-func (u *volumeUser) whyNotLaunched(ctx context.Context) (string, error) {
-	queue, err := u.Queue(ctx)
-	for _, item := range queue {
-		if item.App.ID == u.app.ID && !item.Delay.Overdue && u.app.Rollout.Failures > 0 {
-			return "", u.launchFailure()
-		} else if item.App.ID == u.app.ID && item.VolumeProblem != "" {
-			return item.VolumeProblem, nil
-		}
+func (u *volumeUser) whyNotLaunched() (string, error) {
+	if u.app.Reason(appstate.Delay) != nil && u.app.Rollout.Failures > 0 {
+		return "", u.launchFailure()
 	}
-	return fmt.Sprintf("%d of %d instances were launched", u.app.Rollout.Ready, u.app.Instances), err
+	return cmp.Or(u.app.Obstacle().GetText(), fmt.Sprintf("%d of %d instances were launched", u.app.Rollout.Ready, u.app.Instances)), nil
 }
 
 // undoAdvice returns one command line that gives the apps their former files again, or the reason why there is none.

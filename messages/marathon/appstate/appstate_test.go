@@ -1,4 +1,4 @@
-package marathon
+package appstate
 
 import (
 	"testing"
@@ -16,7 +16,10 @@ func TestStatesOfApps(t *testing.T) {
 	}
 	unhealthy := failure("2", "TASK_KILLED", 0)
 	unhealthy.Termination = &termination.Termination{Cause: termination.Unhealthy}
-	deployment := []string{"d"}
+	deployment, crash := []string{"d"}, failure("2", "TASK_FAILED", time.Hour)
+	rollout := func(phase pb.RolloutRecord_Phase, ready int32) *pb.Rollout {
+		return &pb.Rollout{Phase: phase, Ready: ready}
+	}
 	for i, c := range []struct {
 		instances int32
 		status    *pb.AppStatus
@@ -38,9 +41,13 @@ func TestStatesOfApps(t *testing.T) {
 		{2, &pb.AppStatus{Deployments: deployment, LastFailure: failure("2", "TASK_FAILED", time.Hour)}, "down"},
 		{2, &pb.AppStatus{Deployments: deployment, Running: 2, LastFailure: failure("2", "TASK_FAILED", time.Hour)}, "failing"},
 		{2, &pb.AppStatus{Deployments: deployment, LastFailure: failure("1", "TASK_FAILED", time.Hour)}, "deploying"},
+		{1, &pb.AppStatus{Deployments: deployment, Running: 1, LastFailure: crash, Rollout: rollout(pb.RolloutRecord_COMPLETE, 1)}, "deploying"},
+		{1, &pb.AppStatus{Deployments: deployment, Running: 1, LastFailure: crash, Rollout: rollout(pb.RolloutRecord_COMPLETE, 0)}, "failing"},
+		{1, &pb.AppStatus{Deployments: deployment, Running: 1, LastFailure: crash, Rollout: rollout(pb.RolloutRecord_PENDING, 1)}, "failing"},
+		{2, &pb.AppStatus{Running: 1, Rollout: &pb.Rollout{Abandoned: 1}}, "failing"},
 	} {
 		c.status.App = &pb.App{Instances: &c.instances, Version: new("2")}
-		if got := stateOf(c.status, now); got != c.want {
+		if got := Of(c.status, c.status.LastFailure.GetTimestamp() == now.Format(time.RFC3339)); got != c.want {
 			t.Errorf("case %d: got %s, want %s", i, got, c.want)
 		}
 	}
