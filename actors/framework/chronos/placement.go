@@ -3,17 +3,16 @@ package chronos
 import (
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/attribute"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // room is the remaining part of an offer and the tasks to launch there.
@@ -162,7 +161,7 @@ func parseConstraint(list *structpb.ListValue) (c constraint, problem string) {
 	case "EQUALS":
 	case "LIKE", "UNLIKE":
 		var err error
-		if c.pattern, err = regexp.Compile("^(?:" + c.value + ")$"); err != nil {
+		if c.pattern, err = attribute.Pattern(c.value); err != nil {
 			return c, "'" + c.value + "' is not a valid regular expression"
 		}
 	default:
@@ -173,29 +172,9 @@ func parseConstraint(list *structpb.ListValue) (c constraint, problem string) {
 
 // allows reports whether a job may run on the agent of an offer. An agent without the attribute meets no constraint.
 func (c constraint) allows(offer *mesos.Offer) bool {
-	value, has := attributeOf(offer, c.attribute)
-	name := value
-	if c.attribute == "hostname" {
-		name = routing.HostName(offer.GetAttributes(), value)
+	value, has := attribute.Text(offer.GetAttributes(), c.attribute)
+	if !has && c.attribute == "hostname" {
+		value, has = offer.GetHostname(), true
 	}
-	switch {
-	case !has:
-		return false
-	case c.operator == "EQUALS":
-		return c.value == value || c.value == name
-	}
-	return (c.pattern.MatchString(value) || name != value && c.pattern.MatchString(name)) == (c.operator == "LIKE")
-}
-
-func attributeOf(offer *mesos.Offer, name string) (text string, has bool) {
-	for _, attribute := range offer.GetAttributes() {
-		switch {
-		case attribute.GetName() != name:
-		case attribute.GetType() == mesos.Value_SCALAR:
-			return strconv.FormatFloat(attribute.GetScalar().GetValue(), 'f', -1, 64), true
-		default:
-			return strings.TrimPrefix(resources.FormatAttributes([]*mesos.Attribute{attribute}), name+":"), true
-		}
-	}
-	return offer.GetHostname(), name == "hostname"
+	return has && attribute.Matches(offer.GetAttributes(), c.attribute, value, c.value, c.pattern) != (c.operator == "UNLIKE")
 }

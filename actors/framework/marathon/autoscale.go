@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/attribute"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -172,7 +173,8 @@ func (sc *scaler) evaluate(policy *pb.Autoscale, present int32, measured *pb.Loa
 	}
 	if policy.Url != nil && measured.Value != nil {
 		sc.needed = max(sc.needed, instancesFor(measured.GetValue()/policy.GetPerInstance(), present))
-		load = append(load, fmt.Sprintf("the URL reports %s (target %s per instance)", definition.NumberText(measured.GetValue()), definition.NumberText(policy.GetPerInstance())))
+		load = append(load, fmt.Sprintf("the URL reports %s (target %s per instance)",
+			attribute.NumberText(measured.GetValue()), attribute.NumberText(policy.GetPerInstance())))
 	}
 	if sc.load, sc.failedRounds = strings.Join(load, ", "), sc.failedRounds+1; sc.failure == "" {
 		sc.failedRounds = 0

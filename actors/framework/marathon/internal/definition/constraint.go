@@ -3,11 +3,11 @@ package definition
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/internal/attribute"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -34,7 +34,7 @@ func parseConstraint(list []string) (c Constraint, problem string) {
 	switch {
 	case c.Operator == "IS" && isNumber(c.Value):
 		value, _ := strconv.ParseFloat(c.Value, 64)
-		c.Value = NumberText(value) // 16.0 equals 16.
+		c.Value = attribute.NumberText(value) // 16.0 equals 16.
 	case c.Operator == "CLUSTER", c.Operator == "IS" && named && isExact(c.Value), c.Operator == "GROUP_BY" && !named, c.Operator == "UNIQUE" && !named:
 	case c.Operator == "UNIQUE":
 		return c, "Value specified but not used for operator UNIQUE"
@@ -45,7 +45,7 @@ func parseConstraint(list []string) (c Constraint, problem string) {
 	case (c.Operator == "LIKE" || c.Operator == "UNLIKE") && !named:
 		return c, c.Operator + ` needs a regular expression, such as ["hostname", "` + c.Operator + `", "web-.*"]`
 	case c.Operator == "LIKE" || c.Operator == "UNLIKE":
-		if c.Pattern, err = regexp.Compile("^(?:" + c.Value + ")$"); err != nil {
+		if c.Pattern, err = attribute.Pattern(c.Value); err != nil {
 			return c, "'" + c.Value + "' is not a valid regular expression"
 		}
 	case c.Operator == "MAX_PER" || c.Operator == "GROUP_BY":
@@ -69,11 +69,6 @@ func isExact(text string) bool { return ConsistsOf(text, Lower+Upper+Digits+"_/.
 func isNumber(text string) bool {
 	whole, fraction, found := strings.Cut(text, ".")
 	return whole != "" && (fraction != "") == found && ConsistsOf(whole+fraction, Digits)
-}
-
-// NumberText formats a number for comparisons, with up to three decimals and no trailing zeros.
-func NumberText(n float64) string {
-	return strconv.FormatFloat(math.RoundToEven(n*1000)/1000, 'f', -1, 64)
 }
 
 // contradiction returns why no cluster could run this number of instances with these constraints; empty if it is

@@ -2,13 +2,11 @@ package placement
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/internal/attribute"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -52,16 +50,7 @@ func (p Location) Get(field string) (text string, ok bool) {
 	case fieldZone:
 		return fault.GetZone().GetName(), fault != nil
 	}
-	for _, attribute := range p.Attributes {
-		switch {
-		case attribute.GetName() != field:
-		case attribute.GetType() == mesos.Value_SCALAR:
-			return definition.NumberText(attribute.GetScalar().GetValue()), true
-		default:
-			return strings.TrimPrefix(resources.FormatAttributes([]*mesos.Attribute{attribute}), field+":"), true
-		}
-	}
-	return "", false
+	return attribute.Text(p.Attributes, field)
 }
 
 // AllowedBy reports whether all constraints allow another instance in a location; see Location.Meets.
@@ -77,14 +66,7 @@ func (p Location) Meets(c definition.Constraint, others []Location, instances in
 		return c.Operator == "UNLIKE"
 	}
 	if c.SelectsAgents() {
-		name := value
-		if strings.TrimPrefix(c.Field, "@") == "hostname" {
-			name = routing.HostName(p.Attributes, value)
-		}
-		if c.Pattern == nil {
-			return c.Value == value || c.Value == name
-		}
-		return (c.Pattern.MatchString(value) || name != value && c.Pattern.MatchString(name)) == (c.Operator == "LIKE")
+		return attribute.Matches(p.Attributes, c.Field, value, c.Value, c.Pattern) != (c.Operator == "UNLIKE")
 	}
 	counts, same := map[string]int{}, 0
 	for _, other := range others {
