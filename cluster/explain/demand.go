@@ -92,7 +92,7 @@ func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
 		switch {
 		case len(reasons) == maxInactive || !d.allows(hostOf(a)) || !a.Total.ContainsQuantities(d.need):
 		case !a.Fact.Deactivated && a.Fact.Connected && a.Fact.Impediment != "":
-			problem, _ := trouble.OnHost(a.Fact.Impediment)
+			problem, _ := trouble.Split(a.Fact.Impediment, hostOf(a))
 			reason := because("agent_impeded", "agent %s can't launch tasks: %s", Value{Text: s.label(hostOf(a)), Name: hostOf(a)}, problem)
 			reason.Agent, reason.Agents, reasons = a.ID(), 1, append(reasons, reason)
 		case !a.Fact.Deactivated:

@@ -69,7 +69,9 @@ type Reason struct {
 	Advice string  `json:"advice,omitempty"`
 	// Next contains the steps whose command lines are in Advice.
 	Next []*reason.Step `json:"next,omitempty"`
-	// Subject is the app or member that a reason of Marathon is about.
+	// Lacks is the resource that is missing in the offers for an app or job.
+	Lacks string `json:"lacks,omitempty"`
+	// Subject is the app, member or job that a reason of a framework is about.
 	Subject string `json:"subject,omitempty"`
 	// Agents, Frameworks and Tasks are the numbers of affected objects.
 	Agents     int `json:"agents,omitempty"`
@@ -84,9 +86,6 @@ type Reason struct {
 	Until string `json:"until,omitempty"`
 }
 
-// AddRoom is the advice for requests that exceed the available resources.
-const AddRoom = "Request less, or add larger agents."
-
 // Because adds a reason and returns it, so that the caller can set more fields.
 func (e *Explanation) Because(cause, text, advice string) *Reason {
 	one := &Reason{Cause: cause, Text: text, Advice: advice}
@@ -99,6 +98,7 @@ func (e *Explanation) Add(reasons ...*reason.Reason) {
 	for _, from := range reasons {
 		one := e.Because(from.Code, from.Text, from.Instructions())
 		one.Subject, one.Next, one.Task, one.Until = from.Subject, from.Next, from.TaskId, from.Until
+		one.Lacks = from.Lacks
 	}
 }
 

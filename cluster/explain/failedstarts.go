@@ -69,10 +69,10 @@ func (s *snapshot) explainAbsence(lost *trouble.Trouble, id, host string) *troub
 	if s.failedStart == nil || host == "" {
 		return lost
 	}
-	if problem, command := trouble.OnHost(s.failedStart(host, atSeconds(lost.Since))); problem != "" {
+	if problem, command := trouble.Split(s.failedStart(host, atSeconds(lost.Since)), host); problem != "" {
 		lost.Text += "; it can't start: " + problem
 		if command != "" {
-			lost.Next = trouble.From(command, host)
+			lost.Next = command
 		}
 	}
 	return lost

@@ -25,7 +25,8 @@ func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 			one.Affected = append(one.Affected, "agent "+host)
 		}
 		if len(hosts) > 0 {
-			one.Hosts, one.Observer, one.Next = []string{hosts[0]}, "agent "+hosts[0], trouble.From(next, hosts[0])
+			one.Hosts, one.Observer, one.OnHost = []string{hosts[0]}, "agent "+hosts[0], next != ""
+			one.Locate(hosts[0])
 		}
 		found = append(found, one)
 	}
@@ -47,12 +48,12 @@ func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 			slow = append(slow, a.Hostname)
 		}
 		if routes := routing.Overlapping(whole, a.Report.GetRoutes()); len(routes) > 0 {
-			add("network_overlap", trouble.Severity_WARNING, own, "ip route"+trouble.OnThatHost,
+			add("network_overlap", trouble.Severity_WARNING, own, "ip route",
 				"the route %s of host %s overlaps the range %s of the network %s; remove the route, or set another --network_range on all masters",
 				listOf(routes), a.Hostname, whole, routing.Name)
 		}
 		if problem := a.Report.GetError(); problem != "" {
-			add("router_failing", trouble.Severity_CRITICAL, own, "journalctl -u troupe-agent"+trouble.OnThatHost,
+			add("router_failing", trouble.Severity_CRITICAL, own, "journalctl -u troupe-agent",
 				"the router of host %s fails: %s", a.Hostname, text.FirstLine(problem))
 		}
 		if a.Refusal != "" && a.Report != nil {
@@ -61,16 +62,16 @@ func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 	}
 	for _, a := range network.Agents {
 		if senders := blocked[a.AgentId]; len(senders) > 0 && a.Connected && a.Host != nil {
-			add(kindTunnelBlocked, trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "sudo nft list ruleset"+trouble.OnThatHost,
+			add(kindTunnelBlocked, trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "sudo nft list ruleset",
 				"%s; %s", blockedText(listOf(senders), a), openPort(a))
 		}
 		if senders := narrow[a.AgentId]; len(senders) > 0 && a.Connected && a.Host != nil {
-			add("tunnel_mtu", trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "ip link"+trouble.OnThatHost,
+			add("tunnel_mtu", trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "ip link",
 				"%s; %s", narrowText(listOf(senders), a), lowerMTU)
 		}
 	}
 	if hosts := slices.DeleteFunc(slices.Clone(network.Agents), func(a *routing.AgentState) bool { return a.Host == nil }); len(slow) > 0 && len(hosts) > 1 {
-		add("tunnel_slow", trouble.Severity_NOTICE, slow, "sudo modprobe wireguard"+trouble.OnThatHost,
+		add("tunnel_slow", trouble.Severity_NOTICE, slow, "sudo modprobe wireguard",
 			"the kernel of %s has no WireGuard, so traffic to other hosts uses the slower wireguard-go; load the module, and restart the agent", listOf(slow))
 	}
 	return found

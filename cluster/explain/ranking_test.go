@@ -52,7 +52,7 @@ func TestWrongClocks(t *testing.T) {
 	agent := func(id string, isWrong bool) any {
 		return agentFact(id, func(a *local.AgentChanged) {
 			if isWrong {
-				a.Troubles = []*trouble.Trouble{{Kind: "clock_off", Severity: trouble.Severity_WARNING, Text: "its clock is 1h0m0s behind the master's", Next: "timedatectl, on that host"}}
+				a.Troubles = []*trouble.Trouble{{Kind: "clock_off", Severity: trouble.Severity_WARNING, Text: "its clock is 1h0m0s behind the master's", Next: "timedatectl", OnHost: true}}
 			}
 		})
 	}

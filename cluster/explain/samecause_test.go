@@ -286,7 +286,7 @@ func TestRemovedHost(t *testing.T) {
 func TestFailingServicesAreSeparate(t *testing.T) {
 	failing := func(unit string) *trouble.Trouble {
 		return &trouble.Trouble{Kind: kindServiceFailing, Severity: trouble.Severity_WARNING, Unit: unit,
-			Next: "journalctl --unit=" + unit + " --lines=20" + trouble.OnThatHost}
+			Next: "journalctl --unit=" + unit + " --lines=20", OnHost: true}
 	}
 	marathon := reporting("marathon")
 	marathon.Troubles = []*trouble.Trouble{goneBalancer("host-of-S1")}
@@ -310,7 +310,7 @@ func TestFailingServicesAreSeparate(t *testing.T) {
 }
 
 func TestFullDiskIsOneEntry(t *testing.T) {
-	filling := &trouble.Trouble{Kind: "disk_filling", Severity: trouble.Severity_WARNING, Next: "df -h /var" + trouble.OnThatHost}
+	filling := &trouble.Trouble{Kind: "disk_filling", Severity: trouble.Severity_WARNING, Next: "df -h /var", OnHost: true}
 	w := newWorld(t, agentFact("S1", func(a *local.AgentChanged) {
 		a.Impediment, a.Troubles = "its disk is full", []*trouble.Trouble{filling}
 	}))

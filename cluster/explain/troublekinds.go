@@ -63,8 +63,8 @@ func leaderlessCluster(s *snapshot, _ time.Time) []*trouble.Trouble {
 	if s.self.Leader != nil {
 		return nil
 	}
-	reason, next := trouble.OnHost(s.self.Leaderless)
-	next = cmp.Or(trouble.From(next, s.self.Master.GetHostname()), s.nextOfMasters(), command("masters"))
+	reason, next := trouble.Split(s.self.Leaderless, s.self.Master.GetHostname())
+	next = cmp.Or(next, s.nextOfMasters(), command("masters"))
 	text, consequence := "no master leads", "; running tasks continue, but no new ones start"
 	if s.self.Elsewhere != "" {
 		text, consequence, next = "this master doesn't know whether another one leads", "", command("trouble")+" --master="+s.self.Elsewhere
@@ -81,7 +81,7 @@ func leaderlessCluster(s *snapshot, _ time.Time) []*trouble.Trouble {
 func (s *snapshot) nextOfMasters() string {
 	for _, own := range s.own {
 		if layerOf(own) == kinds.Masters {
-			return trouble.From(own.Next, s.self.Master.GetHostname())
+			return proto.CloneOf(own).Locate(s.self.Master.GetHostname()).Next
 		}
 	}
 	return ""
@@ -100,11 +100,11 @@ func reportedByNode(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		if own.Kind == "upgrade_unfinished" && isOverdue(own.Since, now) {
 			own.Severity = trouble.Severity_WARNING
 		}
-		if strings.HasSuffix(own.Next, trouble.OnThatHost) {
+		if own.OnHost {
 			if len(own.Hosts) == 0 {
 				own.Hosts = []string{s.self.Master.GetHostname()}
 			}
-			own.Key, own.Next = "master: ", trouble.From(own.Next, own.Hosts[0]) // An agent on the same host can have the same problem.
+			own.Locate(own.Hosts[0]).Key = "master: " // An agent on the same host can have the same problem.
 			withSource("master "+s.label(own.Hosts[0]), own)
 		} else {
 			s.appendHosts(own)
@@ -230,9 +230,9 @@ func disconnectedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 
 func impededAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Impediment != "" && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
-		short, command := trouble.OnHost(a.Fact.Impediment)
+		short, command := trouble.Split(a.Fact.Impediment, hostOf(a))
 		return &trouble.Trouble{
-			Kind: "agent_impeded", Observer: "agent " + hostOf(a), Since: inSeconds(s.view.Impeded(a.ID())), Next: trouble.From(command, hostOf(a)),
+			Kind: "agent_impeded", Observer: "agent " + hostOf(a), Since: inSeconds(s.view.Impeded(a.ID())), Next: command,
 			Text: "agent " + s.label(hostOf(a)) + " can't launch tasks: " + short,
 		}
 	})
@@ -334,9 +334,9 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		connected++
 		for _, reported := range a.Fact.Troubles {
-			reported = reportedBy("agent "+s.label(hostOf(a)), reported)
+			reported = reportedBy("agent "+s.label(hostOf(a)), reported).Locate(hostOf(a))
 			reported.Observer = "agent " + hostOf(a)
-			reported.Hosts, reported.Group, reported.Next = []string{hostOf(a)}, "", trouble.From(reported.Next, hostOf(a))
+			reported.Hosts, reported.Group = []string{hostOf(a)}, ""
 			if path.IsAbs(reported.Volume) {
 				reported.Group = path.Dir(reported.Volume)
 			}

@@ -232,8 +232,8 @@ func TestTroubleJobs(t *testing.T) {
 		words      []string
 	}{
 		{`{"name": "backup", "command": "echo no such volume >&2; exit 4", "retries": 0}`, []string{"job backup has failed", "status 4", "status 4"}},
-		{`{"name": "fat", "command": "true", "cpus": 99}`, []string{"job fat is due but waiting", "not enough cpus", "not enough cpus"}},
-		{`{"name": "pinned", "command": "true", "cpus": 99, "constraints": [["hostname", "LIKE", ".*"]]}`, []string{"job pinned is due but waiting", "not enough cpus on", "in total"}},
+		{`{"name": "fat", "command": "true", "cpus": 99}`, []string{"job fat is due but waiting", "not enough CPUs", "not enough cpus"}},
+		{`{"name": "pinned", "command": "true", "cpus": 99, "constraints": [["hostname", "LIKE", ".*"]]}`, []string{"job pinned is due but waiting", "not enough CPUs on", "in total"}},
 	} {
 		name := strings.Split(job.definition, `"`)[3]
 		chronos.request("POST", "/v1/scheduler/iso8601", strings.Replace(job.definition, "}", `, "schedule": "R1//PT24H"}`, 1), 204, nil)

@@ -41,7 +41,7 @@ func TestChronosWebUI(t *testing.T) {
 	b.awaitText("Set a schedule or dependencies, not both.")
 	b.fill("parents", "")
 	b.press("Create")
-	b.awaitText("Job backup", "scheduled", "No runs yet.", "every day at 02:30, Europe/London", "02:30 in Europe/London")
+	b.awaitText("Job backup", "idle", "No runs yet.", "every day at 02:30, Europe/London", "02:30 in Europe/London")
 
 	b.press("Run…")
 	b.press("Run")
@@ -72,7 +72,7 @@ func TestChronosWebUI(t *testing.T) {
 	b.awaitText("Job report", "after backup", "Waiting for", "Related jobs")
 	b.press("Run…")
 	b.press("Run")
-	b.awaitText("The job is due and waiting for resources: not enough CPUs in the last offers.")
+	b.awaitText("The job is due.", "Not enough CPUs. Request less, or add larger agents.")
 
 	b.visit("#/graph")
 	b.awaitText("Dependencies", "✗", "report")
@@ -99,7 +99,7 @@ func TestChronosWebUI(t *testing.T) {
 	b.awaitText("disabled")
 	b.press("Enable…")
 	b.press("Enable")
-	b.awaitText("scheduled", "Disable…")
+	b.awaitText("idle", "Disable…")
 	if n := b.eval("document.querySelectorAll('main i, main b, main u').length"); n != "0" {
 		t.Errorf("%s texts of users were interpreted as HTML", n)
 	}

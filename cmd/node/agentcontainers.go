@@ -366,7 +366,7 @@ func missingEngine(ping func(context.Context) error) finder {
 	return func(ctx context.Context) []*trouble.Trouble {
 		if err := ping(ctx); err != nil {
 			return []*trouble.Trouble{{
-				Kind: "docker_away", Next: "systemctl status docker" + trouble.OnThatHost,
+				Kind: "docker_away", Next: "systemctl status docker", OnHost: true,
 				Text: "Docker doesn't respond, and its tasks fail: " + err.Error(),
 			}}
 		}

@@ -110,7 +110,7 @@ func (d *dailyBackups) find(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "daily_backup_failed", Next: text.ShellLine("df", "-h", d.directory) + trouble.OnThatHost,
+		Kind: "daily_backup_failed", Next: text.ShellLine("df", "-h", d.directory), OnHost: true,
 		Text: fmt.Sprintf("the master can't write its daily backup: %v", *err),
 	}}
 }

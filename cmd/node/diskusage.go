@@ -97,7 +97,7 @@ func fillingDisks(largestUsers func(device uint64) string, directories ...string
 			}
 			if unix.Access(directory, unix.W_OK) == unix.EROFS {
 				found = append(found, &trouble.Trouble{
-					Kind: "disk_read_only", Next: text.ShellLine("findmnt", "--target", directory) + trouble.OnThatHost,
+					Kind: "disk_read_only", Next: text.ShellLine("findmnt", "--target", directory), OnHost: true,
 					Text: "the disk of " + directory + " is read-only, possibly after errors",
 				})
 				continue
@@ -129,7 +129,7 @@ func (h *diskHistory) check(now time.Time, directory string, usage diskUsage, la
 		one.Text, flag = fmt.Sprintf("the disk of %s uses %d%% of its inodes", directory, inodes), "-i"
 		largestUsers = func() string { return "" } // The largest users need not have the most files.
 	}
-	one.Next = text.ShellLine("df", flag, directory) + trouble.OnThatHost
+	one.Next, one.OnHost = text.ShellLine("df", flag, directory), true
 	if highest >= criticalPercent {
 		one.Severity = trouble.Severity_CRITICAL
 	}

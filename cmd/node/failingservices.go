@@ -65,7 +65,7 @@ func (w *serviceWatch) update(output string) {
 		if last, isKnown := before[unit]; isKnown && w.restarts[unit]-last >= 2 {
 			w.found = append(w.found, &trouble.Trouble{
 				Kind: "service_failing", Unit: unit, Severity: trouble.Severity_WARNING,
-				Text: "the service " + unit + " of its host keeps failing", Next: "journalctl --unit=" + unit + " --output=cat --lines=20" + trouble.OnThatHost,
+				Text: "the service " + unit + " of its host keeps failing", Next: "journalctl --unit=" + unit + " --output=cat --lines=20", OnHost: true,
 			})
 		}
 	}

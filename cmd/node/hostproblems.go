@@ -28,9 +28,9 @@ func fullTemporary(directory string) finder {
 		if err == nil {
 			return nil
 		}
-		short, command := trouble.OnHost(trouble.DiskProblem(err, directory))
 		return []*trouble.Trouble{{
-			Kind: "tmp_full", Next: command, Text: "programs that need temporary files fail: " + short,
+			Kind: "tmp_full", Next: text.ShellLine(trouble.DiskCommand(err, directory)...), OnHost: true,
+			Text: "programs that need temporary files fail: " + err.Error(),
 		}}
 	}
 }
@@ -59,7 +59,7 @@ func deadProxy(ctx context.Context) []*trouble.Trouble {
 			continue
 		}
 		return []*trouble.Trouble{{
-			Kind: "proxy_dead", Next: "systemctl show --property=Environment,EnvironmentFiles " + units.Of("agent") + trouble.OnThatHost,
+			Kind: "proxy_dead", Next: "systemctl show --property=Environment,EnvironmentFiles " + units.Of("agent"), OnHost: true,
 			Text: fmt.Sprintf("downloads fail, because the proxy in its variable %s doesn't respond: %v", name, err),
 		}}
 	}
@@ -94,7 +94,7 @@ func frequentStarts(workDir string, now time.Time) (find finder, forget func()) 
 		}
 		first, _ := strconv.ParseInt(starts[0], 10, 64)
 		return []*trouble.Trouble{{
-			Kind: "agent_restarts", Since: float64(first), Next: "journalctl --unit=" + units.Of("agent") + " --lines=50" + trouble.OnThatHost,
+			Kind: "agent_restarts", Since: float64(first), Next: "journalctl --unit=" + units.Of("agent") + " --lines=50", OnHost: true,
 			Text: fmt.Sprintf("it has started %d times within %v; it crashes, or its host reboots", len(starts), time.Duration(now.Unix()-first)*time.Second),
 		}}
 	}, func() { write(starts[:len(starts)-1]) }

@@ -121,7 +121,7 @@ func (f *front) frequentLeaderChanges(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "restless_leaders", Next: "journalctl --unit=" + units.Of("master") + " --lines=50" + trouble.OnThatHost,
+		Kind: "restless_leaders", Next: "journalctl --unit=" + units.Of("master") + " --lines=50", OnHost: true,
 		Text: fmt.Sprintf("the leading master has changed %d times within %v; the logs of the masters contain the reasons", len(since)-1, time.Since(since[0]).Round(time.Second)),
 	}}
 }

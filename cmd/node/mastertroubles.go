@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -26,7 +25,7 @@ func (f *front) troubles() []*trouble.Trouble {
 }
 
 func isOfHost(one *trouble.Trouble) bool {
-	return strings.HasSuffix(one.Next, trouble.OnThatHost) && kinds.Of(one).Grouping != kinds.Cluster
+	return one.OnHost && kinds.Of(one).Grouping != kinds.Cluster
 }
 
 func (f *front) hostTroubles(q *ownQuorum) (found []*trouble.Trouble) {

@@ -167,7 +167,7 @@ func (n *Node) restartedActors(daemon string) finder {
 		for _, restart := range n.runtime.LastRestarts() {
 			if time.Since(restart.Time) < restartReported {
 				found = append(found, &trouble.Trouble{
-					Kind: "actor_restarted", Next: "journalctl --unit=" + units.Of(daemon) + " --grep=panic" + trouble.OnThatHost,
+					Kind: "actor_restarted", Next: "journalctl --unit=" + units.Of(daemon) + " --grep=panic", OnHost: true,
 					Text: fmt.Sprintf("the %s has restarted its actor %s after a panic; its log contains the reason", daemon, restart.Name),
 				})
 			}
@@ -208,7 +208,7 @@ func compareWithLeader(client *http.Client, page func() (string, error)) finder 
 		}
 		compared, last, found = master, now, nil
 		if off.Abs() > clockTolerance {
-			found = []*trouble.Trouble{{Kind: "clock_off", Next: "timedatectl" + trouble.OnThatHost, Text: "its clock is " + difference(off) + " the master's"}}
+			found = []*trouble.Trouble{{Kind: "clock_off", Next: "timedatectl", OnHost: true, Text: "its clock is " + difference(off) + " the master's"}}
 		}
 		if reported == "" || version.Level(reported) >= version.Level(version.Reported()) { // Masters of Mesos report none.
 			outdated = time.Time{}
@@ -264,7 +264,7 @@ func (q *ownQuorum) wrongClock(to api.ToAgents) finder {
 			return nil
 		}
 		return []*trouble.Trouble{{
-			Kind: "leader_clock", Next: "timedatectl" + trouble.OnThatHost,
+			Kind: "leader_clock", Next: "timedatectl", OnHost: true,
 			Text: "its clock is " + difference(different[0]) + " those of the other masters",
 		}}
 	}
@@ -272,7 +272,7 @@ func (q *ownQuorum) wrongClock(to api.ToAgents) finder {
 
 // raiseFileLimit applies to files and connections, because both use file descriptors.
 func raiseFileLimit() string {
-	return "systemctl show --property=LimitNOFILE " + units.Of("master") + " " + units.Of("agent") + trouble.OnThatHost
+	return "systemctl show --property=LimitNOFILE " + units.Of("master") + " " + units.Of("agent")
 }
 
 // nearFileLimit warns shortly before the process reaches its limit of open files and connections.
@@ -286,7 +286,7 @@ func nearFileLimit(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "many_files", Next: raiseFileLimit(),
+		Kind: "many_files", Next: raiseFileLimit(), OnHost: true,
 		Text: fmt.Sprintf("it has almost reached its limit of %d open files and connections", limit.Cur),
 	}}
 }
@@ -298,7 +298,7 @@ func (n *Node) nearConnectionLimit(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "many_connections", Next: raiseFileLimit(),
+		Kind: "many_connections", Next: raiseFileLimit(), OnHost: true,
 		Text: fmt.Sprintf("it accepts only %d more connections of at most %d, and then refuses agents, frameworks and tools", max(0, left), limit),
 	}}
 }
@@ -328,10 +328,9 @@ func fullRegistry(workDir string) finder {
 		if err == nil {
 			return nil
 		}
-		short, command := trouble.OnHost(trouble.DiskProblem(err, workDir))
 		return []*trouble.Trouble{{
-			Kind: "registry_full", Next: command,
-			Text: "its disk is almost full, and it steps down when it can't store a change: " + short,
+			Kind: "registry_full", Next: text.ShellLine(trouble.DiskCommand(err, workDir)...), OnHost: true,
+			Text: "its disk is almost full, and it steps down when it can't store a change: " + err.Error(),
 		}}
 	})
 }
@@ -354,7 +353,7 @@ func whileWriting(directory string, check func() []*trouble.Trouble) finder {
 			return found
 		case <-ctx.Done():
 			return []*trouble.Trouble{{
-				Kind: trouble.KindDiskHangs, Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("findmnt", "--target", directory) + trouble.OnThatHost,
+				Kind: trouble.KindDiskHangs, Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("findmnt", "--target", directory), OnHost: true,
 				Text: "the disk of " + directory + " hangs: writes don't return",
 			}}
 		}
@@ -372,7 +371,7 @@ func endingCertificates(files *transport.TLS) finder {
 			return nil
 		}
 		path, end, err := endOfCertificate(files)
-		found := &trouble.Trouble{Kind: "certificate", Severity: trouble.Severity_WARNING, Next: "openssl x509 -noout -subject -enddate -in " + text.ShellLine(path) + trouble.OnThatHost}
+		found := &trouble.Trouble{Kind: "certificate", Severity: trouble.Severity_WARNING, Next: "openssl x509 -noout -subject -enddate -in " + text.ShellLine(path), OnHost: true}
 		left := time.Until(end)
 		switch {
 		case err != nil:
@@ -437,7 +436,7 @@ func (p Place) unclearAddress(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "address_unclear", Next: "ip -brief address" + trouble.OnThatHost,
+		Kind: "address_unclear", Next: "ip -brief address", OnHost: true,
 		Text: "other hosts can't reach it at " + p.IP + "; --advertise_ip selects one of its addresses: " + strings.Join(p.Candidates, ", "),
 	}}
 }

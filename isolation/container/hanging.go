@@ -70,7 +70,7 @@ func (c *Containerizer) MountTroubles(context.Context) (found []*trouble.Trouble
 	servers := c.hangingServers()
 	for _, address := range slices.Sorted(maps.Keys(servers)) {
 		found = append(found, &trouble.Trouble{
-			Kind: "mount_hangs", Next: text.ShellLine("ping", "-c", "3", address) + trouble.OnThatHost,
+			Kind: "mount_hangs", Next: text.ShellLine("ping", "-c", "3", address), OnHost: true,
 			Text: "tasks hang when they use " + servers[address].String() + ": " + silence(address), Reason: silence(address),
 		})
 	}

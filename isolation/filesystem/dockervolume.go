@@ -53,7 +53,7 @@ func (d *dockerVolumes) Missing() []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "plugin_missing", Next: "ls " + text.ShellLine(d.program) + trouble.OnThatHost,
+		Kind: "plugin_missing", Next: "ls " + text.ShellLine(d.program), OnHost: true,
 		Text: "tasks with Docker volumes fail on that host: the program " + d.program + " is missing",
 	}}
 }

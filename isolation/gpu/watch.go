@@ -33,7 +33,7 @@ func (p *Pool) Troubles(ctx context.Context, registered int) []*trouble.Trouble 
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: trouble.KindGPUDriverFailing, Next: "nvidia-smi" + trouble.OnThatHost, Text: "it offers no GPUs: " + p.failure.Error(),
+		Kind: trouble.KindGPUDriverFailing, Next: "nvidia-smi", OnHost: true, Text: "it offers no GPUs: " + p.failure.Error(),
 	}}
 }
 

@@ -242,7 +242,7 @@ func (g *Guard) Troubles(context.Context) (found []*trouble.Trouble) {
 	for _, obstacle := range g.host.obstacles {
 		found = append(found, &trouble.Trouble{
 			Kind: "firewall_blocks", Text: obstacle.Problem,
-			Next: text.ShellLine("sudo sh -c "+text.ShellLine(obstacle.Remedy)) + trouble.OnThatHost,
+			Next: text.ShellLine("sudo sh -c " + text.ShellLine(obstacle.Remedy)), OnHost: true,
 		})
 	}
 	return found

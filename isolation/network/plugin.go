@@ -121,7 +121,7 @@ func (i *cni) Missing() (found []*trouble.Trouble) {
 		for _, plugin := range known.networks[name].Plugins {
 			if _, err := findPlugin(plugin.Network.Type, i.PluginDirs); err != nil {
 				found = append(found, &trouble.Trouble{
-					Kind: "plugin_missing", Next: text.ShellLine(append([]string{"ls"}, i.PluginDirs...)...) + trouble.OnThatHost,
+					Kind: "plugin_missing", Next: text.ShellLine(append([]string{"ls"}, i.PluginDirs...)...), OnHost: true,
 					Text: fmt.Sprintf("tasks in the network %s fail on that host: its plugin %s is not in %s", name, plugin.Network.Type, strings.Join(i.PluginDirs, ", ")),
 				})
 			}
@@ -129,7 +129,7 @@ func (i *cni) Missing() (found []*trouble.Trouble) {
 	}
 	for _, invalid := range known.invalid {
 		found = append(found, &trouble.Trouble{
-			Kind: "network_unreadable", Next: text.ShellLine(append([]string{"ls"}, i.ConfigDirs...)...) + trouble.OnThatHost,
+			Kind: "network_unreadable", Next: text.ShellLine(append([]string{"ls"}, i.ConfigDirs...)...), OnHost: true,
 			Text: "a network configuration is invalid: " + invalid.Error(),
 		})
 	}

@@ -140,7 +140,7 @@ func (u *Usage) Troubles(context.Context) (found []*trouble.Trouble) {
 		one := &trouble.Trouble{
 			Kind: "volume_oversized", Since: float64(m.OversizedSince), Affected: []string{"volume " + name}, AffectedCount: 1,
 			Text: fmt.Sprintf("volume %s uses %s, but its size is %s, so it can fill the disk", name, roughSize(m.Bytes), roughSize(size)),
-			Next: text.ShellLine("du", "--max-depth=2", "-h", directory) + trouble.OnThatHost,
+			Next: text.ShellLine("du", "--max-depth=2", "-h", directory), OnHost: true,
 		}
 		if namedvolume.Reserved(u.known[directory]) {
 			one.Text += "; if it needs that space, raise its size in the definition of its app"

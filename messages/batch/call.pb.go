@@ -8,6 +8,7 @@ package batch
 
 import (
 	local "github.com/troupe-project/troupe/messages/local"
+	reason "github.com/troupe-project/troupe/messages/reason"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -354,7 +355,9 @@ type Status struct {
 	// The submitter was not an admin of /.
 	Confined bool `protobuf:"varint,15,opt,name=confined" json:"confined,omitempty"`
 	// See Submission.first_number.
-	FirstNumber   uint32 `protobuf:"varint,16,opt,name=first_number,json=firstNumber" json:"first_number,omitempty"`
+	FirstNumber uint32 `protobuf:"varint,16,opt,name=first_number,json=firstNumber" json:"first_number,omitempty"`
+	// The reason above with its code and its next steps, and the first failure. Only together with the items.
+	Reasons       []*reason.Reason `protobuf:"bytes,17,rep,name=reasons" json:"reasons,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +502,13 @@ func (x *Status) GetFirstNumber() uint32 {
 		return x.FirstNumber
 	}
 	return 0
+}
+
+func (x *Status) GetReasons() []*reason.Reason {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
 }
 
 type FindJobs struct {
@@ -890,7 +900,7 @@ var File_batch_call_proto protoreflect.FileDescriptor
 
 const file_batch_call_proto_rawDesc = "" +
 	"\n" +
-	"\x10batch/call.proto\x12\ftroupe.batch\x1a\x0fbatch/job.proto\x1a\x12local/rights.proto\";\n" +
+	"\x10batch/call.proto\x12\ftroupe.batch\x1a\x0fbatch/job.proto\x1a\x12local/rights.proto\x1a\x13reason/reason.proto\";\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\x89\x01\n" +
@@ -914,7 +924,7 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x1d\n" +
 	"\n" +
-	"with_items\x18\x03 \x01(\bR\twithItems\"\x82\x04\n" +
+	"with_items\x18\x03 \x01(\bR\twithItems\"\xb3\x04\n" +
 	"\x06Status\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12#\n" +
 	"\x03job\x18\x02 \x01(\v2\x11.troupe.batch.JobR\x03job\x12\x1c\n" +
@@ -932,7 +942,8 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x05items\x18\r \x03(\v2\x12.troupe.batch.ItemR\x05items\x12!\n" +
 	"\fframework_id\x18\x0e \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\bconfined\x18\x0f \x01(\bR\bconfined\x12!\n" +
-	"\ffirst_number\x18\x10 \x01(\rR\vfirstNumber\"\x9d\x01\n" +
+	"\ffirst_number\x18\x10 \x01(\rR\vfirstNumber\x12/\n" +
+	"\areasons\x18\x11 \x03(\v2\x15.troupe.reason.ReasonR\areasons\"\x9d\x01\n" +
 	"\bFindJobs\x12,\n" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\bR\x06active\x12\x14\n" +
@@ -1005,6 +1016,7 @@ var file_batch_call_proto_goTypes = []any{
 	(State)(0),             // 17: troupe.batch.State
 	(*Progress)(nil),       // 18: troupe.batch.Progress
 	(*Item)(nil),           // 19: troupe.batch.Item
+	(*reason.Reason)(nil),  // 20: troupe.reason.Reason
 }
 var file_batch_call_proto_depIdxs = []int32{
 	15, // 0: troupe.batch.Submit.caller:type_name -> troupe.local.Caller
@@ -1016,17 +1028,18 @@ var file_batch_call_proto_depIdxs = []int32{
 	17, // 6: troupe.batch.Status.state:type_name -> troupe.batch.State
 	18, // 7: troupe.batch.Status.progress:type_name -> troupe.batch.Progress
 	19, // 8: troupe.batch.Status.items:type_name -> troupe.batch.Item
-	15, // 9: troupe.batch.FindJobs.caller:type_name -> troupe.local.Caller
-	5,  // 10: troupe.batch.JobsFound.jobs:type_name -> troupe.batch.Status
-	11, // 11: troupe.batch.MetricsFound.gauges:type_name -> troupe.batch.MetricsFound.GaugesEntry
-	12, // 12: troupe.batch.MetricsFound.counters:type_name -> troupe.batch.MetricsFound.CountersEntry
-	13, // 13: troupe.batch.Capacity.agents:type_name -> troupe.batch.Capacity.Agent
-	14, // 14: troupe.batch.Capacity.weights:type_name -> troupe.batch.Capacity.WeightsEntry
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	20, // 9: troupe.batch.Status.reasons:type_name -> troupe.reason.Reason
+	15, // 10: troupe.batch.FindJobs.caller:type_name -> troupe.local.Caller
+	5,  // 11: troupe.batch.JobsFound.jobs:type_name -> troupe.batch.Status
+	11, // 12: troupe.batch.MetricsFound.gauges:type_name -> troupe.batch.MetricsFound.GaugesEntry
+	12, // 13: troupe.batch.MetricsFound.counters:type_name -> troupe.batch.MetricsFound.CountersEntry
+	13, // 14: troupe.batch.Capacity.agents:type_name -> troupe.batch.Capacity.Agent
+	14, // 15: troupe.batch.Capacity.weights:type_name -> troupe.batch.Capacity.WeightsEntry
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_batch_call_proto_init() }

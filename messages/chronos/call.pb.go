@@ -8,6 +8,7 @@ package chronos
 
 import (
 	local "github.com/troupe-project/troupe/messages/local"
+	reason "github.com/troupe-project/troupe/messages/reason"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -547,7 +548,11 @@ type JobStatus struct {
 	// Identifies the reason in `unused`: volume, host_not_offered, constraints, outdated_agent, no_router, cpus, mem or disk.
 	Obstacle string `protobuf:"bytes,13,opt,name=obstacle" json:"obstacle,omitempty"`
 	// The hosts to which volumes or constraints limit a queued job, as far as they are known.
-	Hosts         []string `protobuf:"bytes,14,rep,name=hosts" json:"hosts,omitempty"`
+	Hosts []string `protobuf:"bytes,14,rep,name=hosts" json:"hosts,omitempty"`
+	// running, waiting, retrying, finished, disabled or idle
+	State string `protobuf:"bytes,15,opt,name=state" json:"state,omitempty"`
+	// The most important first.
+	Reasons       []*reason.Reason `protobuf:"bytes,16,rep,name=reasons" json:"reasons,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -676,6 +681,20 @@ func (x *JobStatus) GetObstacle() string {
 func (x *JobStatus) GetHosts() []string {
 	if x != nil {
 		return x.Hosts
+	}
+	return nil
+}
+
+func (x *JobStatus) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *JobStatus) GetReasons() []*reason.Reason {
+	if x != nil {
+		return x.Reasons
 	}
 	return nil
 }
@@ -1319,7 +1338,7 @@ var File_chronos_call_proto protoreflect.FileDescriptor
 
 const file_chronos_call_proto_rawDesc = "" +
 	"\n" +
-	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\x1a\x12local/rights.proto\"O\n" +
+	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\x1a\x12local/rights.proto\x1a\x13reason/reason.proto\"O\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
@@ -1349,7 +1368,7 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"]\n" +
 	"\tJobsFound\x12-\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x19.troupe.chronos.JobStatusR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\x86\x03\n" +
+	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\xcd\x03\n" +
 	"\tJobStatus\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\bR\x06queued\x12\x16\n" +
@@ -1365,7 +1384,9 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x05retry\x18\v \x01(\x03R\x05retry\x12\x12\n" +
 	"\x04role\x18\f \x01(\tR\x04role\x12\x1a\n" +
 	"\bobstacle\x18\r \x01(\tR\bobstacle\x12\x14\n" +
-	"\x05hosts\x18\x0e \x03(\tR\x05hosts\"h\n" +
+	"\x05hosts\x18\x0e \x03(\tR\x05hosts\x12\x14\n" +
+	"\x05state\x18\x0f \x01(\tR\x05state\x12/\n" +
+	"\areasons\x18\x10 \x03(\v2\x15.troupe.reason.ReasonR\areasons\"h\n" +
 	"\x06RunJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\tR\targuments\x12,\n" +
@@ -1419,34 +1440,35 @@ func file_chronos_call_proto_rawDescGZIP() []byte {
 
 var file_chronos_call_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_chronos_call_proto_goTypes = []any{
-	(*Refused)(nil),      // 0: troupe.chronos.Refused
-	(*Done)(nil),         // 1: troupe.chronos.Done
-	(*PutJob)(nil),       // 2: troupe.chronos.PutJob
-	(*PlanJobs)(nil),     // 3: troupe.chronos.PlanJobs
-	(*JobsPlanned)(nil),  // 4: troupe.chronos.JobsPlanned
-	(*PlannedJob)(nil),   // 5: troupe.chronos.PlannedJob
-	(*DeleteJob)(nil),    // 6: troupe.chronos.DeleteJob
-	(*FindJobs)(nil),     // 7: troupe.chronos.FindJobs
-	(*JobsFound)(nil),    // 8: troupe.chronos.JobsFound
-	(*JobStatus)(nil),    // 9: troupe.chronos.JobStatus
-	(*RunJob)(nil),       // 10: troupe.chronos.RunJob
-	(*MarkSuccess)(nil),  // 11: troupe.chronos.MarkSuccess
-	(*KillRuns)(nil),     // 12: troupe.chronos.KillRuns
-	(*AddProgress)(nil),  // 13: troupe.chronos.AddProgress
-	(*Progress)(nil),     // 14: troupe.chronos.Progress
-	(*FindMetrics)(nil),  // 15: troupe.chronos.FindMetrics
-	(*MetricsFound)(nil), // 16: troupe.chronos.MetricsFound
-	(*Notice)(nil),       // 17: troupe.chronos.Notice
-	(*JobsDue)(nil),      // 18: troupe.chronos.JobsDue
-	(*AskDue)(nil),       // 19: troupe.chronos.AskDue
-	(*LaunchDue)(nil),    // 20: troupe.chronos.LaunchDue
-	(*TroublesDue)(nil),  // 21: troupe.chronos.TroublesDue
-	(*KillDue)(nil),      // 22: troupe.chronos.KillDue
-	nil,                  // 23: troupe.chronos.MetricsFound.GaugesEntry
-	nil,                  // 24: troupe.chronos.MetricsFound.CountersEntry
-	(*Job)(nil),          // 25: troupe.chronos.Job
-	(*local.Caller)(nil), // 26: troupe.local.Caller
-	(*Run)(nil),          // 27: troupe.chronos.Run
+	(*Refused)(nil),       // 0: troupe.chronos.Refused
+	(*Done)(nil),          // 1: troupe.chronos.Done
+	(*PutJob)(nil),        // 2: troupe.chronos.PutJob
+	(*PlanJobs)(nil),      // 3: troupe.chronos.PlanJobs
+	(*JobsPlanned)(nil),   // 4: troupe.chronos.JobsPlanned
+	(*PlannedJob)(nil),    // 5: troupe.chronos.PlannedJob
+	(*DeleteJob)(nil),     // 6: troupe.chronos.DeleteJob
+	(*FindJobs)(nil),      // 7: troupe.chronos.FindJobs
+	(*JobsFound)(nil),     // 8: troupe.chronos.JobsFound
+	(*JobStatus)(nil),     // 9: troupe.chronos.JobStatus
+	(*RunJob)(nil),        // 10: troupe.chronos.RunJob
+	(*MarkSuccess)(nil),   // 11: troupe.chronos.MarkSuccess
+	(*KillRuns)(nil),      // 12: troupe.chronos.KillRuns
+	(*AddProgress)(nil),   // 13: troupe.chronos.AddProgress
+	(*Progress)(nil),      // 14: troupe.chronos.Progress
+	(*FindMetrics)(nil),   // 15: troupe.chronos.FindMetrics
+	(*MetricsFound)(nil),  // 16: troupe.chronos.MetricsFound
+	(*Notice)(nil),        // 17: troupe.chronos.Notice
+	(*JobsDue)(nil),       // 18: troupe.chronos.JobsDue
+	(*AskDue)(nil),        // 19: troupe.chronos.AskDue
+	(*LaunchDue)(nil),     // 20: troupe.chronos.LaunchDue
+	(*TroublesDue)(nil),   // 21: troupe.chronos.TroublesDue
+	(*KillDue)(nil),       // 22: troupe.chronos.KillDue
+	nil,                   // 23: troupe.chronos.MetricsFound.GaugesEntry
+	nil,                   // 24: troupe.chronos.MetricsFound.CountersEntry
+	(*Job)(nil),           // 25: troupe.chronos.Job
+	(*local.Caller)(nil),  // 26: troupe.local.Caller
+	(*Run)(nil),           // 27: troupe.chronos.Run
+	(*reason.Reason)(nil), // 28: troupe.reason.Reason
 }
 var file_chronos_call_proto_depIdxs = []int32{
 	25, // 0: troupe.chronos.PutJob.job:type_name -> troupe.chronos.Job
@@ -1463,18 +1485,19 @@ var file_chronos_call_proto_depIdxs = []int32{
 	25, // 11: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
 	27, // 12: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
 	27, // 13: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
-	26, // 14: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
-	26, // 15: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
-	26, // 16: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
-	26, // 17: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
-	23, // 18: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
-	24, // 19: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
-	25, // 20: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	28, // 14: troupe.chronos.JobStatus.reasons:type_name -> troupe.reason.Reason
+	26, // 15: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
+	26, // 16: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
+	26, // 17: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
+	26, // 18: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
+	23, // 19: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
+	24, // 20: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
+	25, // 21: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_chronos_call_proto_init() }

@@ -28,7 +28,12 @@ const (
 	Promote      = "promote"       // APP
 	Wipe         = "wipe"          // APP TASK
 	MarkGone     = "mark-gone"     // AGENT
+	JobLogs      = "job-logs"      // JOB
+	RunJob       = "run-job"       // JOB
+	BatchLogs    = "batch-logs"    // ID
+	RetryBatch   = "retry-batch"   // ID
 	ListAgents   = "list-agents"
+	ListRoles    = "list-roles"
 	ListProblems = "list-problems"
 	ListUsage    = "list-usage"
 	ListVolumes  = "list-volumes"
@@ -40,8 +45,12 @@ var commands = map[string]string{
 	Explain: "why", AppLogs: "app logs", PreviousLogs: "app logs --previous", TaskLogs: "logs --follow", TaskFile: "cat",
 	CheckLogs: "tail --follow=false", Start: "app start", Restart: "app restart", Scale: "app scale", RollBack: "app rollback",
 	Cancel: "app cancel", Promote: "app promote", Wipe: "app wipe", MarkGone: "drain --mark_gone", ListAgents: "agents",
-	ListProblems: "trouble", ListUsage: "top", ListVolumes: "volume list", ListWindows: "maintenance",
+	ListProblems: "trouble", ListUsage: "top", ListVolumes: "volume list", ListWindows: "maintenance", ListRoles: "roles",
+	JobLogs: "job logs", RunJob: "job run", BatchLogs: "batch logs --failed", RetryBatch: "batch retry",
 }
+
+// AddRoom is the advice for requests that exceed the available resources.
+const AddRoom = "Request less, or add larger agents."
 
 // EnableGPUs is the advice for agents that don't offer the GPUs of their hosts.
 const EnableGPUs = "On each host with GPUs and the Nvidia driver, add `isolation: auto,gpu/nvidia` to /etc/troupe/agent.yaml, " +
@@ -99,6 +108,16 @@ func (x *Step) Command() string {
 func Find(reasons []*Reason, codes ...string) *Reason {
 	if at := slices.IndexFunc(reasons, func(one *Reason) bool { return slices.Contains(codes, one.Code) }); at >= 0 {
 		return reasons[at]
+	}
+	return nil
+}
+
+// Obstacle returns the first blocking reason that has none of the codes; nil if there is none.
+func Obstacle(reasons []*Reason, except ...string) *Reason {
+	for _, one := range reasons {
+		if one.Blocking && !slices.Contains(except, one.Code) {
+			return one
+		}
 	}
 	return nil
 }

@@ -37,7 +37,9 @@ type Reason struct {
 	// The affected task, if there is one.
 	TaskId string `protobuf:"bytes,7,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
 	// When the reason ends by itself, in the format of RFC 3339.
-	Until         string `protobuf:"bytes,8,opt,name=until" json:"until,omitempty"`
+	Until string `protobuf:"bytes,8,opt,name=until" json:"until,omitempty"`
+	// The resource that is missing in offers, such as "cpus"; empty for other reasons.
+	Lacks         string `protobuf:"bytes,9,opt,name=lacks" json:"lacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +130,13 @@ func (x *Reason) GetUntil() string {
 	return ""
 }
 
+func (x *Reason) GetLacks() string {
+	if x != nil {
+		return x.Lacks
+	}
+	return ""
+}
+
 // A command prints a step as a command line, and a page shows it as a link or button.
 type Step struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -195,7 +204,7 @@ var File_reason_reason_proto protoreflect.FileDescriptor
 
 const file_reason_reason_proto_rawDesc = "" +
 	"\n" +
-	"\x13reason/reason.proto\x12\rtroupe.reason\"\xd6\x01\n" +
+	"\x13reason/reason.proto\x12\rtroupe.reason\"\xec\x01\n" +
 	"\x06Reason\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
@@ -204,7 +213,8 @@ const file_reason_reason_proto_rawDesc = "" +
 	"\x04next\x18\x05 \x03(\v2\x13.troupe.reason.StepR\x04next\x12\x1a\n" +
 	"\bblocking\x18\x06 \x01(\bR\bblocking\x12\x17\n" +
 	"\atask_id\x18\a \x01(\tR\x06taskId\x12\x14\n" +
-	"\x05until\x18\b \x01(\tR\x05until\"P\n" +
+	"\x05until\x18\b \x01(\tR\x05until\x12\x14\n" +
+	"\x05lacks\x18\t \x01(\tR\x05lacks\"P\n" +
 	"\x04Step\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1c\n" +

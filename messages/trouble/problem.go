@@ -22,9 +22,6 @@ const KindGPUDriverFailing = "gpu_driver_failing"
 // KindDefinitionOutdated is the kind of a stored app, pod or job that breaks a rule of this version.
 const KindDefinitionOutdated = "definition_outdated"
 
-// OnThatHost follows a command that nodes report for their own host. The leading master replaces it with the way there.
-const OnThatHost = ", on that host"
-
 // ErrNoInodes is the reason why a disk with free space accepts no new files.
 var ErrNoInodes error = noInodes{}
 
@@ -35,18 +32,22 @@ func (noInodes) Is(target error) bool { return target == syscall.ENOSPC }
 
 // DiskProblem describes why a directory can't be written to, and names the command that shows more.
 func DiskProblem(err error, directory string) string {
-	command := []string{"findmnt", "--target", directory} // device, type and options, such as ro
+	return See(err.Error(), DiskCommand(err, directory)...)
+}
+
+// DiskCommand returns the command that shows why a directory can't be written to.
+func DiskCommand(err error, directory string) []string {
 	switch {
 	case errors.Is(err, ErrNoInodes):
-		command = []string{"df", "-i", directory}
+		return []string{"df", "-i", directory}
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		command = []string{"df", "-h", directory}
+		return []string{"df", "-h", directory}
 	case errors.Is(err, syscall.EPERM): // also to root: an immutable directory
-		command = []string{"lsattr", "-d", directory}
+		return []string{"lsattr", "-d", directory}
 	case errors.Is(err, syscall.EACCES):
-		command = []string{"ls", "-ld", directory}
+		return []string{"ls", "-ld", directory}
 	}
-	return See(err.Error(), command...)
+	return []string{"findmnt", "--target", directory} // device, type and options, such as ro
 }
 
 const seen = "; see `"
@@ -56,26 +57,28 @@ func See(problem string, command ...string) string {
 	return problem + seen + text.ShellLine(command...) + "`"
 }
 
-// OnHost separates a problem from the command that it names in backquotes. The command is empty if the problem names none.
-func OnHost(problem string) (short, command string) {
+// Split separates the problem of a host from the command that it names in backquotes. It returns the command as it is typed on other
+// hosts; empty if the problem names none.
+func Split(problem, host string) (short, command string) {
 	short, added, isAdded := strings.Cut(problem, seen)
 	if !isAdded {
 		_, added, _ = strings.Cut(problem, "`")
 	}
 	command, _, _ = strings.Cut(added, "`")
 	if command != "" && !strings.HasPrefix(command, "troupe ") && !strings.HasPrefix(command, "ssh ") {
-		command += OnThatHost
+		command = overSSH(host, command)
 	}
 	return short, command
 }
 
-// From returns a command of OnHost as it is typed on other hosts.
-func From(command, host string) string {
-	local, isLocal := strings.CutSuffix(command, OnThatHost)
-	if !isLocal {
-		return command
+func overSSH(host, command string) string { return text.ShellLine("ssh", host) + " " + command }
+
+// Locate completes the next step of a problem that the node on a host has reported, so that it works on other hosts. It returns x.
+func (x *Trouble) Locate(host string) *Trouble {
+	if x.OnHost {
+		x.Next, x.OnHost = overSSH(host, x.Next), false
 	}
-	return text.ShellLine("ssh", host) + " " + local
+	return x
 }
 
 // KindMasterOutside is the kind of MasterOutside.
@@ -84,9 +87,9 @@ const KindMasterOutside = "master_outside"
 // MasterOutside is the trouble of a master that runs and can't participate in the quorum.
 func MasterOutside(address, problem string, severity Severity) *Trouble {
 	host, _, _ := net.SplitHostPort(address)
-	short, command := OnHost(problem)
+	short, command := Split(problem, host)
 	return &Trouble{
-		Kind: KindMasterOutside, Hosts: []string{host}, Severity: severity, Text: "master " + address + " can't participate: " + short, Next: cmp.Or(From(command, host), "troupe masters"),
+		Kind: KindMasterOutside, Hosts: []string{host}, Severity: severity, Text: "master " + address + " can't participate: " + short, Next: cmp.Or(command, "troupe masters"),
 	}
 }
 

@@ -136,6 +136,8 @@ type Trouble struct {
 	AffectedCount uint32   `protobuf:"varint,6,opt,name=affected_count,json=affectedCount" json:"affected_count,omitempty"`
 	// Command that shows details or fixes the problem.
 	Next string `protobuf:"bytes,7,opt,name=next" json:"next,omitempty"`
+	// The command must run on the observer's host. The master adds the way there, and clears this field.
+	OnHost bool `protobuf:"varint,21,opt,name=on_host,json=onHost" json:"on_host,omitempty"`
 	// The resource that is missing in offers, such as "cpus"; empty for other problems.
 	Lacks string `protobuf:"bytes,8,opt,name=lacks" json:"lacks,omitempty"`
 	// Number of further problems of this kind that the sender doesn't list.
@@ -245,6 +247,13 @@ func (x *Trouble) GetNext() string {
 	return ""
 }
 
+func (x *Trouble) GetOnHost() bool {
+	if x != nil {
+		return x.OnHost
+	}
+	return false
+}
+
 func (x *Trouble) GetLacks() string {
 	if x != nil {
 		return x.Lacks
@@ -342,7 +351,7 @@ const file_trouble_trouble_proto_rawDesc = "" +
 	"\n" +
 	"\x15trouble/trouble.proto\x12\x0etroupe.trouble\"?\n" +
 	"\bTroubles\x123\n" +
-	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xa5\x04\n" +
+	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xbe\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x124\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x18.troupe.trouble.SeverityR\bseverity\x12\x12\n" +
@@ -350,7 +359,8 @@ const file_trouble_trouble_proto_rawDesc = "" +
 	"\x05since\x18\x04 \x01(\x01R\x05since\x12\x1a\n" +
 	"\baffected\x18\x05 \x03(\tR\baffected\x12%\n" +
 	"\x0eaffected_count\x18\x06 \x01(\rR\raffectedCount\x12\x12\n" +
-	"\x04next\x18\a \x01(\tR\x04next\x12\x14\n" +
+	"\x04next\x18\a \x01(\tR\x04next\x12\x17\n" +
+	"\aon_host\x18\x15 \x01(\bR\x06onHost\x12\x14\n" +
 	"\x05lacks\x18\b \x01(\tR\x05lacks\x12\x16\n" +
 	"\x06others\x18\t \x01(\rR\x06others\x12\x14\n" +
 	"\x05hosts\x18\n" +

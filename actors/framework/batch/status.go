@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -20,9 +21,10 @@ import (
 func (q *queue) status(s *framework.Session, j *job, withItems bool) *pb.Status {
 	spec := proto.CloneOf(j.spec())
 	spec.Script, spec.Env, spec.PatternEnv = "", nil, nil
+	why := q.reason(j)
 	status := &pb.Status{
 		Id: j.id(), Job: spec, Principal: j.submission.Principal, Submitted: j.submission.Time, FrameworkId: s.FrameworkID().GetValue(),
-		State: j.state(), Reason: q.reason(j), Progress: proto.CloneOf(j.progress), Confined: j.submission.Confined,
+		State: j.state(), Reason: why.GetText(), Progress: proto.CloneOf(j.progress), Confined: j.submission.Confined,
 		Waiting: j.count(pb.State_WAITING), Running: j.count(pb.State_RUNNING), Succeeded: j.count(pb.State_SUCCEEDED),
 		Failed: j.count(pb.State_FAILED), Canceled: j.count(pb.State_CANCELED), FirstNumber: j.submission.FirstNumber,
 	}
@@ -30,33 +32,56 @@ func (q *queue) status(s *framework.Session, j *job, withItems bool) *pb.Status 
 		for _, item := range j.sortedItems() {
 			status.Items = append(status.Items, proto.CloneOf(item))
 		}
+		status.Reasons = slices.DeleteFunc([]*reason.Reason{why, j.firstFailure(status.Items)}, func(one *reason.Reason) bool { return one == nil })
 	}
 	return status
 }
 
-// reason returns why items of a job wait or were canceled.
-func (q *queue) reason(j *job) string {
-	switch {
-	case j.count(pb.State_WAITING) == 0:
-		return j.progress.Canceled
+// reason returns why items of a job wait or were canceled; nil if there are no such items.
+func (q *queue) reason(j *job) *reason.Reason {
+	wait := func(code, text string) *reason.Reason { return reason.Blocker(code, j.subject(), text) }
+	switch isWaiting := j.count(pb.State_WAITING) > 0; {
+	case !isWaiting && j.progress.Canceled == "":
+		return nil
+	case !isWaiting:
+		return reason.New("canceled", j.subject(), j.progress.Canceled).Then("Run it again", reason.RetryBatch, fmt.Sprint(j.id()))
 	case len(j.progress.Awaited) > 0:
-		return fmt.Sprint("waits for job ", nameOf(j.progress.Awaited[0]))
+		return wait("awaits", fmt.Sprint("waits for job ", nameOf(j.progress.Awaited[0])))
 	case j.isCapped():
-		return fmt.Sprintf("runs at most %d items at a time", j.array.Cap)
+		return wait("capped", fmt.Sprintf("runs at most %d items at a time", j.array.Cap))
 	case !q.connected:
-		return "waits for a leading master"
+		return wait("no_leader", "waits for a leading master").Then("Show the reason", reason.ListProblems)
 	case j.holds > 0:
-		return "waits for the end of attempts that began after the restored backup"
+		return wait("restored", "waits for the end of attempts that began after the restored backup")
 	case j.line.jobs[0] != j:
-		return "waits behind earlier jobs"
+		return wait("behind", "waits behind earlier jobs")
 	}
-	reason := "waits for free resources"
+	if impediment := q.impediment(j); impediment != "" {
+		return wait("blocked", impediment)
+	}
+	shortage := "waits for free resources"
 	for _, quota := range q.versions.GetQuotas() {
 		if quota.Role == j.role() && len(quota.Limits) > 0 {
-			reason += " within the quota of role " + quota.Role
+			shortage += " within the quota of role " + quota.Role
 		}
 	}
-	return cmp.Or(q.impediment(j), q.crowding(j), reason)
+	return wait("no_room", cmp.Or(q.crowding(j), shortage)).Then("Show the share and the quota of each group", reason.ListRoles)
+}
+
+// subject returns the name by which `troupe why` knows a job.
+func (j *job) subject() string { return fmt.Sprint("batch-", j.id()) }
+
+// firstFailure describes the first of the items that has failed; nil if there is none.
+func (j *job) firstFailure(items []*pb.Item) *reason.Reason {
+	item := ordered.First(items, func(item *pb.Item) bool { return item.State == pb.State_FAILED })
+	if item == nil {
+		return nil
+	}
+	name := fmt.Sprint(j.id())
+	if j.spec().Array != "" {
+		name += fmt.Sprint("_", item.Index)
+	}
+	return reason.New("failed", j.subject(), name+" has failed: "+item.Message).Then("Show the output", reason.BatchLogs, fmt.Sprint(j.id()))
 }
 
 // impediment returns why a job in a line can't start until an operator acts; empty if it can.
@@ -179,6 +204,6 @@ func (j *job) trouble(kind string, severity trouble.Severity, predicate string) 
 	text := fmt.Sprintf("batch job %d %s", j.id(), predicate)
 	return &trouble.Trouble{
 		Kind: kind, Severity: severity, Text: text, Summary: text, Group: j.spec().Group,
-		Affected: []string{fmt.Sprint("job batch-", j.id())}, AffectedCount: 1, Next: fmt.Sprint("troupe batch show ", j.id()),
+		Affected: []string{"job " + j.subject()}, AffectedCount: 1, Next: fmt.Sprint("troupe batch show ", j.id()),
 	}
 }

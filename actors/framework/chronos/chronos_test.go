@@ -99,6 +99,8 @@ func runScripts(t *testing.T, images bool) {
 
 // world is the environment of the scheduler.
 type world struct {
+	showsReasons bool
+
 	watch   *wire.WatchRevisions // the last request
 	located *wire.VolumesSynced  // the response to requests about volumes
 	claims  string               // the last ones
@@ -253,6 +255,7 @@ func (w *world) run(d *datadriven.TestData) {
 		}
 		w.held = nil
 	case "jobs":
+		w.showsReasons = d.HasArg("reasons")
 		w.receive(client, &pb.FindJobs{})
 	case "metrics":
 		w.receive(client, &pb.FindMetrics{})
@@ -445,6 +448,13 @@ func (w *world) clock(t time.Time) string { return t.UTC().Format("02 15:04:05")
 // show summarizes a job.
 func (w *world) show(status *pb.JobStatus) {
 	job := status.Job
+	if w.showsReasons {
+		fmt.Fprintln(&w.out, job.Name, "is", status.State)
+		for _, one := range status.Reasons {
+			fmt.Fprintln(&w.out, strings.TrimSpace(fmt.Sprintf("- %s: %s. %s", one.Code, one.Text, one.Instructions())))
+		}
+		return
+	}
 	fmt.Fprintf(&w.out, "%s: %s%s", job.Name, job.Schedule, strings.Join(job.Parents, ", "))
 	if job.Disabled {
 		w.out.WriteString(", disabled")

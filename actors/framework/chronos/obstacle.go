@@ -25,6 +25,8 @@ const (
 	noDisk         = "disk"
 )
 
+var resourceNames = map[string]string{noCPUs: "CPUs", noMem: "memory", noDisk: "disk"}
+
 // obstacle is the reason why a waiting job isn't launched. The zero value means that none is known.
 type obstacle struct {
 	kind string
@@ -116,9 +118,9 @@ func (j *job) unused() string {
 	case o.kind == outdatedAgent:
 		return "the agent must be upgraded"
 	case o.lacks() != "" && isLimited:
-		return fmt.Sprintf("not enough %s on %s, %s: %s", o.kind, o.host, role, o.shortfall(job))
+		return fmt.Sprintf("not enough %s on %s, %s: %s", resourceNames[o.kind], o.host, role, o.shortfall(job))
 	case o.lacks() != "":
-		return "not enough " + o.kind
+		return "not enough " + resourceNames[o.kind]
 	}
 	return o.detail
 }

@@ -52,6 +52,7 @@ func (c *Chronos) status(j *job) *pb.JobStatus {
 			status.Retry = wish.NotBefore
 		}
 	}
+	status.State, status.Reasons = stateOf(status), j.reasons(status)
 	return status
 }
 

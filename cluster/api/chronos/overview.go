@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/schedule"
 )
 
@@ -37,6 +38,9 @@ type row struct {
 	Running  int      `json:"running,omitempty"`
 	Failures int32    `json:"failures,omitempty"`
 	Last     *lastRun `json:"last,omitempty"`
+	State    string   `json:"state"`
+	// Obstacle is the text of the first blocking reason.
+	Obstacle string `json:"obstacle,omitempty"`
 }
 
 // lastRun is the last finished run.
@@ -66,6 +70,7 @@ func rowOf(status *pb.JobStatus) row {
 		Group: strings.TrimSuffix(job.Group(), "/"), Left: status.Left, Parents: job.Parents, Awaited: status.Awaited, Disabled: job.Disabled, Queued: status.Queued, Unused: status.Unused,
 		Retry: status.Retry, Running: len(status.Runs), Failures: job.ErrorsSinceLastSuccess,
 	}
+	shown.State, shown.Obstacle = status.State, reason.Obstacle(status.Reasons).GetText()
 	if len(status.Past) > 0 {
 		last := status.Past[len(status.Past)-1]
 		shown.Last = &lastRun{last.State, last.Ended, last.Message}

@@ -5,10 +5,11 @@ import {stateName, time} from './format.js';
 import {badge} from './parts.js';
 import {read} from './request.js';
 import {noteLevels} from './rights.js';
+import {plain} from './why.js';
 
 /**
  * @typedef {{name: string, description?: string, owner?: string, schedule?: string, words?: string, zone?: string, next?: string, left: number,
- *   parents?: string[], awaited?: string[], disabled?: boolean, queued?: boolean, unused?: string, retry?: number, running?: number, failures?: number,
+ *   parents?: string[], awaited?: string[], disabled?: boolean, state: string, obstacle?: string, retry?: number, running?: number, failures?: number,
  *   group?: string, last?: {state: string, ended: number, message?: string}}} Job
  */
 
@@ -46,28 +47,14 @@ export function result(state) {
 /** Returns the result of a job's last run. @param {Job} job @returns {[string, string]} */
 export const lastResult = (job) => job.last ? result(job.last.state) : ['none yet', 'over'];
 
+/** @type {Record<string, string>} */
+const stateKinds = {running: 'good', waiting: 'warn', retrying: 'warn'};
+
 /** @param {Job} job @returns {[string, string]} */
-export function stateOf(job) {
-  if (job.running) return [job.running > 1 ? `${job.running} running` : 'running', 'good'];
-  if (job.queued) return ['waiting', 'warn'];
-  if (job.retry) return ['retrying', 'warn'];
-  if (!job.parents && job.left === 0) return ['finished', 'over'];
-  if (job.disabled) return ['disabled', 'over'];
-  return [job.parents ? 'idle' : 'scheduled', 'over'];
-}
-
-/** Describes why the last offers didn't suffice for a job: "not enough memory". @param {Job} job */
-export const lackOf = ({unused = ''}) => unused.replace('cpus', 'CPUs').replace(/\bmem\b/, 'memory');
-
-/** Returns the reason why a job is waiting. @param {Job} job */
-function waitsFor(job) {
-  if (job.queued) return job.unused ? `for resources: ${lackOf(job)}` : 'for an offer';
-  const {parents, awaited} = job;
-  return !job.disabled && parents && awaited && awaited.length < parents.length && `until ${awaited.join(', ')} succeeds`; // Some have.
-}
+export const stateOf = ({state, running = 0}) => [running > 1 ? `${running} ${state}` : state, stateKinds[state] ?? 'over'];
 
 /** @param {Job} job */
-export const jobState = (job) => [badge(...stateOf(job)), waitsFor(job) && h('small', null, ` ${waitsFor(job)}`)];
+export const jobState = (job) => [badge(...stateOf(job)), job.obstacle && h('small', null, ` ${plain(job.obstacle)}`)];
 
 /** Formats a time of a job in the local time zone, and also in the job's own if it is different. @param {string} text with the job's own offset from UTC @param {string} [zone] */
 export function inBothZones(text, zone) {

@@ -1,13 +1,14 @@
 // The list of jobs, and the page of a job with its history.
 
 import {calendar} from './calendar.js';
-import {api, chronos, inBothZones, jobState, lackOf, lastResult, readJobs, result, stateOf} from './chronosstate.js';
+import {api, chronos, inBothZones, jobState, lastResult, readJobs, result, stateOf} from './chronosstate.js';
 import {hostName} from './cluster.js';
 import {h} from './dom.js';
 import {ago, amounts, amountsText, duration, number, time} from './format.js';
 import {drawing, graph, relatives} from './graph.js';
 import {create, disable, edit, enable, kill, remove, runNow} from './jobforms.js';
 import {badge, button, facts, heading, link, loading, logsOf, missing, notice, outputLinks, related, stateBadge, to} from './parts.js';
+import {reasonList} from './reasons.js';
 import {read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {compare, table} from './table.js';
@@ -93,13 +94,14 @@ export function oneJob(name) {
       if (!found) return [heading(['Job ', name], jobState(job)), loading()];
       const definition = found.job;
       const around = relatives(name);
+      const obstacles = (found.reasons ?? []).filter((/** @type {import('./reasons.js').Reason} */ {blocking}) => blocking);
       const failed = job.last && lastResult(job)[1] === 'bad' && job.last;
       return [
         heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`, failed ? found.past.at(-1)?.taskId : undefined)}, 'Logs'), mayIn('deployer', job.group ?? '/') && [button('Run…', () => runNow(name)), found.runs.length > 0 && button('Kill…', () => kill(name), true),
           button('Edit…', () => edit(found)), job.disabled ? (job.parents || job.left !== 0) && button('Enable…', () => enable(found)) : button('Disable…', () => disable(found)),
           button('Delete…', () => remove(name), true)]),
         definition.description && h('p', null, definition.description),
-        job.queued && h('p', {class: 'notice hint'}, job.unused ? `The job is due and waiting for resources: ${lackOf(job)} in the last offers.` : 'The job is due and waiting for an offer. Check that agents have free resources.'),
+        reasonList(obstacles, job.state === 'waiting' ? 'The job is due.' : 'The job is waiting.'),
         failed && notice(h('strong', null, 'Last run failed '), ago(failed.ended / 1000), `: ${failed.message || lastResult(job)[0]} `, found.past.slice(-1).map((/** @type {any} */ run) => outputLinks(framework, run.agentId, run.taskId)),
           (job.failures ?? 0) > 1 && `\n${number(job.failures ?? 0)} consecutive runs failed.`),
         facts([

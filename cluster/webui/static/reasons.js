@@ -1,4 +1,4 @@
-// The reasons that Marathon gives for the state of an app or a pod, with their next steps.
+// The reasons that a framework gives for the state of an app, a pod or a job, with their next steps.
 
 import {h} from './dom.js';
 import {capital} from './format.js';
@@ -9,7 +9,7 @@ import {plain} from './why.js';
 
 /**
  * @typedef {{text: string, action: string, arguments?: string[]}} Step
- * @typedef {{code: string, text: string, advice: string, next?: Step[], blocking: boolean, taskId: string}} Reason
+ * @typedef {{code: string, text: string, advice?: string, next?: Step[], blocking: boolean, taskId: string}} Reason
  * @typedef {{id: string, summary: string, reasons: Reason[]}} Diagnosis
  * @typedef {Record<string, (() => void)|undefined|false>} Changes the dialogs for the actions that the user may take on this page
  */
@@ -30,6 +30,7 @@ const pages = {
   'mark-gone': (agent) => ofCluster(to('agents', agent)),
   'list-agents': () => ofCluster('#/agents'),
   'list-problems': () => ofCluster('#/problems'),
+  'list-roles': () => ofCluster('#/roles'),
   'list-usage': () => ofCluster('#/tasks'),
   'list-volumes': () => '#/volumes',
   'list-windows': () => ofCluster('#/maintenance'),
@@ -42,7 +43,7 @@ function stepOf({text, action, arguments: args = []}, changes) {
 }
 
 /** Returns the advice and the steps of a reason. @param {Reason} reason @param {Changes} changes */
-export const instructions = ({advice, next = []}, changes) => [withCommands(advice), next.map((step) => stepOf(step, changes))];
+export const instructions = ({advice = '', next = []}, changes) => [withCommands(advice), next.map((step) => stepOf(step, changes))];
 
 /** @param {Reason[]} reasons @param {any} title @param {Changes} [changes] */
 export const reasonList = (reasons, title, changes = {}) => reasons.length > 0 &&

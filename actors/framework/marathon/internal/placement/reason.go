@@ -48,8 +48,6 @@ var descriptions = [reasons]struct{ name, text, lacks string }{
 	DeclinedScarceResources: {"DeclinedScarceResources", "only agents with GPUs are offered, which are reserved for apps that need GPUs", ""},
 }
 
-const addRoom = "Request less, or add larger agents."
-
 // remedies contains what the declined offers had or were, and what the user can do. A step is its text and its action.
 var remedies = [reasons]struct{ offers, advice, step, action string }{
 	UnfulfilledRole:       {"had no resources of an accepted role", "Check its acceptedResourceRoles.", "", ""},
@@ -60,9 +58,9 @@ var remedies = [reasons]struct{ offers, advice, step, action string }{
 	AgentMaintenance:      {"were from agents with upcoming maintenance", "", "Show the schedule", reason.ListWindows},
 	ClaimedAgent: {"were from agents that are kept free for an app that has preempted others",
 		"This ends 30 seconds after the preempted instances have stopped.", "", ""},
-	InsufficientCpus:   {"had too few CPUs", addRoom, "", ""},
-	InsufficientMemory: {"had too little memory", addRoom, "", ""},
-	InsufficientDisk:   {"had too little disk", addRoom, "", ""},
+	InsufficientCpus:   {"had too few CPUs", reason.AddRoom, "", ""},
+	InsufficientMemory: {"had too little memory", reason.AddRoom, "", ""},
+	InsufficientDisk:   {"had too little disk", reason.AddRoom, "", ""},
 	InsufficientGpus:   {"had too few GPUs", "Tasks don't share GPUs. " + reason.EnableGPUs + ".", "", ""},
 	InsufficientPorts: {"did not have the requested port",
 		"Request a fixed port (requirePorts, hostPort) only if necessary. Apps with a domain (--domain) share the ports 80 and 443.", "", ""},
@@ -79,6 +77,7 @@ func (t *Tally) Reasons(subject string) (list []*reason.Reason) {
 		}
 		remedy := remedies[why]
 		one := reason.Blocker(descriptions[why].name, subject, fmt.Sprintf("%d of %d offers %s", declined, processed, remedy.offers))
+		one.Lacks = descriptions[why].lacks
 		if one.Advise(remedy.advice); remedy.action != "" {
 			one.Then(remedy.step, remedy.action)
 		}

@@ -47,14 +47,7 @@ func Explain(ctx context.Context, leader cli.Endpoint, name string) *explain.Exp
 		return nil
 	}
 	e := &explain.Explanation{About: "job", ID: name, Name: status.Job.GetName(), Summary: Summary(status), Reasons: []*explain.Reason{}}
-	if status.Waiting > 0 {
-		e.Because("waits", status.Reason, "troupe roles shows the share and the quota of each group.")
-	} else if status.Reason != "" {
-		e.Because("canceled", status.Reason, "Run it again: troupe batch retry "+digits)
-	}
-	if item := FirstFailure(status); item != nil {
-		e.Because("failed", ItemName(status, item)+" has failed: "+item.Message, "Show the output: troupe batch logs "+digits+" --failed")
-	}
+	e.Add(status.Reasons...)
 	return e
 }
 

@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,11 +9,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/explain"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
-	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/reason"
 )
 
 // LastRun returns the last finished run, or nil if none is stored.
@@ -63,7 +61,14 @@ func (c Chronos) Explain(ctx context.Context, name string) (*explain.Explanation
 	if err != nil {
 		return nil, err
 	}
-	e := explainJob(job)
+	e := &explain.Explanation{About: "job", ID: name, Name: name, Summary: NextRun(job), Reasons: []*explain.Reason{}}
+	if job.Queued {
+		e.Summary = "It is due."
+	}
+	for _, one := range job.Reasons {
+		one.Text = LocalText(one)
+		e.Add(one)
+	}
 	if leader, _ := c.Flags.Cluster.Leader(ctx); leader != nil {
 		allows := func(host string) bool {
 			return len(job.Hosts) == 0 && job.Obstacle != "volume" || slices.Contains(job.Hosts, host)
@@ -73,47 +78,13 @@ func (c Chronos) Explain(ctx context.Context, name string) (*explain.Explanation
 	return e, nil
 }
 
-func explainJob(status *pb.JobStatus) *explain.Explanation {
-	job := status.Job
-	e := &explain.Explanation{About: "job", ID: job.Name, Name: job.Name, Summary: NextRun(status), Reasons: []*explain.Reason{}}
-	named := text.ShellLine(job.Name)
-	switch {
-	case status.Queued && status.Unused != "":
-		explainObstacle(status, e)
-	case status.Queued:
-		e.Because("no_offers", "it is due and waits for an offer", "Run troupe why chronos, or use the name under which it is registered.")
-	case job.Disabled:
-		e.Because("disabled", "it is disabled", "troupe job run "+named+" runs it anyway, and troupe job add replaces it.")
-	case status.Retry != 0:
-		e.Because("retry", "it failed, and is retried at "+Clock(status.Retry), "").Until = time.UnixMilli(status.Retry).UTC().Format(time.RFC3339)
-	case len(status.Awaited) > 0:
-		e.Because("awaits", "it waits until "+strings.Join(status.Awaited, ", ")+" succeeds", "")
+// LocalText returns the text of a reason, with its time in the local time zone.
+func LocalText(one *reason.Reason) string {
+	until, err := time.Parse(time.RFC3339, one.GetUntil())
+	if err != nil {
+		return one.GetText()
 	}
-	if run := LastRun(status); run != nil && HasFailed(run) {
-		e.Because("failed", fmt.Sprintf("its last run, on %s, ended as %s: %s", target.Host(run.Host), run.State, text.FirstLine(run.Message)),
-			"Show its output: troupe job logs "+named).Task = run.TaskId
-	}
-	return e
-}
-
-// explainObstacle adds why a job can't use its offers.
-func explainObstacle(status *pb.JobStatus, e *explain.Explanation) {
-	subject, advice := "", ""
-	switch status.Obstacle {
-	case "volume":
-		subject, advice = " for its volumes", "troupe volume list shows their hosts and problems."
-	case "cpus", "mem", "disk":
-		if subject, advice = " for resources", explain.AddRoom; len(status.Hosts) > 0 {
-			advice = "" // Other agents wouldn't help. The master knows whether its hosts are too small or full.
-		}
-	case "constraints":
-		advice = "Compare its constraints with the attributes of the agents."
-	case "host_not_offered":
-		advice = "troupe agents shows the state of each host."
-	case "outdated_agent":
-		advice = "troupe agents shows the version of each host."
-	}
-	e.Because("no_room", "it is due, and waits"+subject+": "+status.Unused, advice)
+	return strings.Replace(one.Text, one.Until, Clock(until.UnixMilli()), 1)
 }
 
 // NextRun describes when a job runs next.

@@ -33,12 +33,7 @@ func (a App) Reason(codes ...string) *reason.Reason {
 
 // Obstacle returns the first blocking reason that has none of the codes; nil if there is none.
 func (a App) Obstacle(except ...string) *reason.Reason {
-	for _, one := range a.Diagnosis.GetReasons() {
-		if one.Blocking && !slices.Contains(except, one.Code) {
-			return one
-		}
-	}
-	return nil
+	return reason.Obstacle(a.Diagnosis.GetReasons(), except...)
 }
 
 // Status returns the state of an app with its main reason; empty if Marathon reports none.

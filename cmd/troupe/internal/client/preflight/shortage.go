@@ -30,7 +30,7 @@ const maxInactive = 3
 // possible hosts, if they are known. Masters of Mesos add nothing.
 func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand, allows func(host string) bool, hosts ...string) {
 	isShortage := func(r *explain.Reason) bool {
-		return r.Advice == explain.AddRoom || slices.Contains([]string{"InsufficientCpus", "InsufficientMemory", "InsufficientDisk", "no_offers"}, r.Cause)
+		return r.Cause == "no_offers" || slices.Contains([]string{"cpus", "mem", "disk"}, r.Lacks)
 	}
 	lacksHost := func(r *explain.Reason) bool {
 		return slices.Contains([]string{"UnfulfilledConstraint", "NoCorrespondingReservationFound", "InsufficientPorts", "volume", "no_room"}, r.Cause)

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -58,21 +59,12 @@ func printJobs(out io.Writer, found []*pb.JobStatus) error {
 	return table.Flush()
 }
 
-// state describes the current state of a job, or why it isn't running.
+// state returns the state of a job with its main reason.
 func state(status *pb.JobStatus) string {
-	switch {
-	case len(status.Runs) > 0:
-		return fmt.Sprintf("%d running", len(status.Runs))
-	case status.Queued && status.Unused != "":
-		return "waiting: " + status.Unused
-	case status.Queued:
-		return "waiting for offers"
-	case status.Job.Disabled:
-		return "disabled"
-	case status.Retry != 0:
-		return "retry at " + time.UnixMilli(status.Retry).Format(time.TimeOnly)
+	if obstacle := reason.Obstacle(status.Reasons); obstacle != nil {
+		return cli.Printable(status.State + ": " + jobs.LocalText(obstacle))
 	}
-	return "idle"
+	return cli.Printable(cmp.Or(status.State, "-"))
 }
 
 // last describes the result of the last run, even if it will be retried and doesn't count as a failure yet.
