@@ -40,6 +40,8 @@ func (j *job) reasons(status *pb.JobStatus) (list []*reason.Reason) {
 		retry := reason.Blocker("retry", name, "its next attempt is at "+at)
 		retry.Until = at
 		list = append(list, retry)
+	case status.State == "finished":
+		list = append(list, reason.New("finished", name, "its schedule has no runs left").Then("Run it anyway", reason.RunJob, name))
 	case status.Job.Disabled:
 		list = append(list, reason.New("disabled", name, "it is disabled").Then("Run it anyway", reason.RunJob, name))
 	case len(status.Awaited) > 0:
@@ -51,7 +53,7 @@ func (j *job) reasons(status *pb.JobStatus) (list []*reason.Reason) {
 		return list
 	}
 	if run := status.Past[len(status.Past)-1]; run.State != mesos.TaskState_TASK_FINISHED.String() {
-		result := fmt.Sprintf("its last run, on %s, ended as %s: %s", run.Host, run.State, text.FirstLine(run.Message))
+		result := strings.TrimSuffix(fmt.Sprintf("its last run, on %s, ended as %s: %s", run.Host, run.State, text.FirstLine(run.Message)), ": ")
 		list = append(list, reason.New("failed", name, result).OfTask(run.TaskId).Then("Show its output", reason.JobLogs, name))
 	}
 	return list

@@ -52,7 +52,8 @@ func (c *Chronos) status(j *job) *pb.JobStatus {
 			status.Retry = wish.NotBefore
 		}
 	}
-	status.State, status.Reasons = stateOf(status), j.reasons(status)
+	status.State = stateOf(status)
+	status.Reasons = j.reasons(status)
 	return status
 }
 
