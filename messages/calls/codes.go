@@ -22,6 +22,8 @@ const (
 	CodeNotCreated = "not_created"
 	// CodeNoCommand means that the definition of an app has neither a command nor a container.
 	CodeNoCommand = "no_command"
+	// CodeUnpinned means that a request has digests of images, but Marathon doesn't record any.
+	CodeUnpinned = "unpinned"
 	// CodeTokenExpired means that the credential is a token that has expired.
 	CodeTokenExpired = "token_expired"
 	// CodeRegistryDenied means that a registry of images has refused the credentials of an agent, or demanded some.

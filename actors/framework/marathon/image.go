@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -71,7 +72,9 @@ func (m *Marathon) restoringImages(c definition.Change) definition.Change {
 func (m *Marathon) checkImages(msg *pb.ChangeApps) *pb.Refused {
 	for _, image := range msg.Images {
 		if !m.config.PinImages {
-			return refusal.Invalid("Digests of images require Marathon's flag --pin_images")
+			refused := refusal.Invalid("Digests of images require Marathon's flag --pin_images")
+			refused.Code = calls.CodeUnpinned
+			return refused
 		}
 		if !imageWithDigest().MatchString(image) {
 			return refusal.Invalid("Invalid image '%s'; expected NAME@sha256:DIGEST", image)

@@ -9,7 +9,7 @@ import {at, read} from './request.js';
 import {servicesOf} from './services.js';
 import {compare} from './table.js';
 
-/** @typedef {{kind: string, severity: string, text: string, since?: number, affected?: string[], affected_count?: number, next?: string, hosts?: string[], consequences?: Trouble[]}} Trouble */
+/** @typedef {{kind: string, severity: string, text: string, observer?: string, since?: number, affected?: string[], affected_count?: number, next?: string, hosts?: string[], consequences?: Trouble[]}} Trouble */
 
 /** @type {Trouble[]|undefined} */
 let found;
@@ -33,22 +33,22 @@ export const severityKind = (severity) => severities[severity]?.[1] ?? 'warn';
 /** @param {string} severity */
 export const severityBadge = (severity) => badge(...severities[severity] ?? [severity, 'warn']);
 
-/** Returns the page of an app or job. Without access through the master, it is at the service's own address. @param {string} kind @param {string} text of the problem @param {string} hash */
-function serviceLink(kind, text, hash) {
+/** Returns the page of an app or job. Without access through the master, it is at the service's own address. @param {string} kind @param {string} observer of the problem @param {string} hash */
+function serviceLink(kind, observer, hash) {
   const services = servicesOf(kind);
-  const named = services.findIndex(({name}) => text.startsWith(`${name}: `));
+  const named = services.findIndex(({name}) => name === observer);
   if (named === 0 || named < 0 && services.length === 1) return hash;
   if (named > 0) return at(services[named].path) + hash;
-  const own = frameworkPages().find(({name}) => text.startsWith(`${name}: `));
+  const own = frameworkPages().find(({name}) => name === observer);
   return own && `${own.url.replace(/\/$/, '')}/${hash}`;
 }
 
-/** The pages that answer the same question as a command, and the texts of the links to them. @type {[RegExp, (name: string) => string, (name: string, text: string) => string|undefined][]} */
+/** The pages that answer the same question as a command, and the texts of the links to them. @type {[RegExp, (name: string) => string, (name: string, observer: string) => string|undefined][]} */
 const answers = [
-  [/^troupe (?:why|app show|app promote|app cancel) (\/.+)$/, (id) => `Open app ${id}`, (id, text) => serviceLink('marathon', text, `#/apps${id}`)],
-  [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, text) => serviceLink('chronos', text, to('jobs', name))],
+  [/^troupe (?:why|app show|app promote|app cancel) (\/.+)$/, (id) => `Open app ${id}`, (id, observer) => serviceLink('marathon', observer, `#/apps${id}`)],
+  [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, observer) => serviceLink('chronos', observer, to('jobs', name))],
   [/^troupe batch show (\d+)$/, (id) => `Open batch job ${id}`, (id) => to('batch', id)],
-  [/^troupe job list$/, () => 'Open jobs', (_, text) => serviceLink('chronos', text, '#/jobs')],
+  [/^troupe job list$/, () => 'Open jobs', (_, observer) => serviceLink('chronos', observer, '#/jobs')],
   [/^troupe cat (\S+) stderr$/, () => 'Read its error output', (task) => to('output', task, 'stderr')],
   [/^troupe reactivate (.+)$/, (name) => `Open host ${cluster.agents.get(name)?.host ?? name}`, (name) => {
     const found = [...cluster.agents.values()].find(({id, hostname}) => id === name || hostname === name);
@@ -61,37 +61,37 @@ const answers = [
   [/^troupe masters$/, () => 'Open masters', () => '#/masters'],
 ];
 
-/** Returns a link to the page that has the same answer as a command. For a shell command on a host, the link shows what the master knows about the host. @param {string} command @param {string} text @param {string[]} hosts of the problem, as their agents are named */
-function nextStep(command, text, hosts) {
+/** Returns a link to the page that has the same answer as a command. For a shell command on a host, the link shows what the master knows about the host. @param {string} command @param {string} observer @param {string[]} hosts of the problem, as their agents are named */
+function nextStep(command, observer, hosts) {
   const plain = command.replace(/ -- /, ' ').replace(/'([^']*)'/g, '$1');
   for (const [form, title, page] of answers) {
     const found = form.exec(plain);
-    const href = found && page(found[1], text);
+    const href = found && page(found[1], observer);
     if (href) return h('a', {href, title: command}, breakable(title(found[1])));
   }
   const [, host] = /^ssh (\S+) /.exec(plain) ?? [];
   return [h('code', {class: 'command'}, command), host && [' ', link(`#/search?${new URLSearchParams({for: hosts.length === 1 ? hosts[0] : host})}`, 'Details')]];
 }
 
-/** Links to an affected app or job. @param {string} name such as "app /shop/web" @param {string} text of the problem */
-function affectedLink(name, text) {
+/** Links to an affected app or job. @param {string} name such as "app /shop/web" @param {string} observer of the problem */
+function affectedLink(name, observer) {
   const [, batchJob] = /^job batch-(\d+)$/.exec(name) ?? [];
-  if (batchJob && text.includes(`batch job ${batchJob} `)) return link(to('batch', batchJob), name);
+  if (batchJob && !servicesOf('chronos').some((service) => service.name === observer)) return link(to('batch', batchJob), name);
   const [, kind, id] = /^(app|job|agent) (\S+)$/.exec(name) ?? [];
   if (kind === 'agent') return `agent ${hostName(id)}`;
-  const href = kind && (kind === 'app' ? serviceLink('marathon', text, `#/apps${id}`) : serviceLink('chronos', text, to('jobs', id)));
+  const href = kind && (kind === 'app' ? serviceLink('marathon', observer, `#/apps${id}`) : serviceLink('chronos', observer, to('jobs', id)));
   return href ? link(href, name) : name;
 }
 
 /** @param {Trouble} trouble @param {boolean} isConsequence @param {boolean} [brief] */
-function row({severity, text, since, affected = [], affected_count = 0, next, hosts = [], consequences = []}, isConsequence, brief) {
+function row({severity, text, observer = '', since, affected = [], affected_count = 0, next, hosts = [], consequences = []}, isConsequence, brief) {
   return h('tr', isConsequence ? {class: 'consequence'} : null,
     h('td', null, severityBadge(severity)),
     h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text),
       brief && consequences.length > 0 && h('small', {class: 'hits'}, 'causes ', link('#/problems', counted(consequences.length, 'more problem'))),
-      affected.length > (brief ? 1 : 0) && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
+      affected.length > (brief ? 1 : 0) && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, observer)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
-    h('td', null, next && nextStep(next, text, hosts)));
+    h('td', null, next && nextStep(next, observer, hosts)));
 }
 
 /** Returns the table of these problems. @param {Trouble[]} rows @param {boolean} [brief] consequences are only counted, and a single affected object is left out */

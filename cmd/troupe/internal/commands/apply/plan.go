@@ -8,12 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/diff"
 	"github.com/troupe-project/troupe/messages/local"
@@ -257,7 +259,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		files = append(files, one.source.Path)
 	}
 	planned, invalid, err := p.planApps(ctx, p.marathon.WithImages(images).FromFiles(files), services, unlisted, existing)
-	if err != nil && !p.unpinned && strings.Contains(err.Error(), "--pin_images") {
+	if !p.unpinned && rest.CodeOf(err) == calls.CodeUnpinned {
 		p.unpinned = true
 		return p.planServices(ctx, services, unlisted, existing)
 	} else if err != nil {
