@@ -45,7 +45,9 @@ func TestLoginVariable(t *testing.T) {
 	}{
 		{name: "no home", login: login, want: "cluster: staging (from TROUPE_LOGIN)\nas \"ci\""},
 		{name: "comments", login: "# cluster: a\r\n" + login + "\r\n# A note.", want: `as "ci"`},
-		{name: "empty", current: same, want: "cluster: production\nas \"admin\""},
+		{name: "empty", current: same, want: "TROUPE_LOGIN is empty"},
+		{name: "empty with a named context", current: same, flags: "--context=production", want: `as "admin"`},
+		{name: "empty context", login: login, current: same, variable: "TROUPE_CONTEXT=", want: "TROUPE_CONTEXT is empty"},
 		{name: "only the token", login: token, current: same, want: "expected the whole line"},
 		{name: "truncated", login: login[:len(login)-8], want: "incomplete"},
 		{name: "unknown flag", login: login + " --later=1", want: "unknown flag --later"},

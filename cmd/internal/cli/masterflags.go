@@ -88,6 +88,9 @@ func (p MasterFlags) find() (origin string, err error) {
 		*p.context = ""
 		return p.inHostCluster()
 	}
+	if *p.context == "" && isSetButEmpty(contextVariable) {
+		return "", emptyVariable(contextVariable)
+	}
 	if value := os.Getenv(masterVariable); value != "" && named == "" {
 		if p.set.Changed("credential") {
 			value, _ = cutLogin(value)
@@ -97,7 +100,10 @@ func (p MasterFlags) find() (origin string, err error) {
 		}
 		return "from " + masterVariable, nil
 	}
-	if line := os.Getenv(loginVariable); strings.TrimSpace(line) != "" && named == "" {
+	if named == "" && isSetButEmpty(loginVariable) {
+		return "", emptyVariable(loginVariable)
+	}
+	if line := os.Getenv(loginVariable); line != "" && named == "" {
 		return "from " + loginVariable, p.inLogin(line)
 	}
 	if found, err := p.inContext(named); err != nil || found != "" {
@@ -113,6 +119,17 @@ func (p MasterFlags) find() (origin string, err error) {
 		}
 	}
 	return p.inHostCluster()
+}
+
+// isSetButEmpty reports whether a variable has lost its value, like a secret that a CI system withholds. The next source of settings
+// could be another cluster, or a credential with more rights.
+func isSetButEmpty(variable string) bool {
+	value, isSet := os.LookupEnv(variable)
+	return isSet && strings.TrimSpace(value) == ""
+}
+
+func emptyVariable(name string) error {
+	return UsageError{Err: fmt.Errorf("environment variable %s is empty; give it a value, or run `unset %[1]s`", name)}
 }
 
 // inHostCluster selects the cluster in HostClusterFile, or the default address if that file names no master.

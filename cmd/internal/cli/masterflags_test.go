@@ -55,6 +55,7 @@ func TestMasterAddressSources(t *testing.T) {
 			t.Setenv("XDG_CONFIG_HOME", home)
 			t.Setenv("MESOS_CLI_CONFIG", filepath.Join(home, mesos))
 			t.Setenv("TROUPE_CONTEXT", "")
+			os.Unsetenv("TROUPE_CONTEXT")
 			t.Setenv("MESOS_MASTER", test.variable)
 			set := flags.On(pflag.NewFlagSet("tool", pflag.ContinueOnError))
 			place := DefineMasterFlags(set)
@@ -101,6 +102,7 @@ func TestLaterMasters(t *testing.T) {
 		t.Setenv(variable, filepath.Join(dir, "none"))
 	}
 	t.Setenv("TROUPE_CONTEXT", "")
+	os.Unsetenv("TROUPE_CONTEXT")
 	t.Setenv("MESOS_MASTER", "")
 	for _, want := range []string{joined, later} {
 		set := flags.On(pflag.NewFlagSet("tool", pflag.ContinueOnError))
