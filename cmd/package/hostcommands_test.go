@@ -75,7 +75,8 @@ func TestHostCommands(t *testing.T) {
 	l.refused("troupe host add root@10.0.0.1 --new --set=agent.gc_dleay=2days", 1, "gc_delay")
 	l.must(`echo "troupe host add eve@10.0.0.1 --new --set=agent.resources='cpus:1;mem:1024' --set='agent.attributes=mark:a/b'" > add`)
 	output := l.must(`{ until grep -qs Password typed; do sleep 0.1; done; echo 'it'\''s $HOME'; } | script --quiet --flush --return --command='sh add' typed`)
-	if strings.Count(output, "Password for sudo") != 1 || !strings.Contains(output, "next: troupe context use host1-2") || !strings.Contains(output, "reaches none of the cluster's ports") {
+	namesContexts := strings.Contains(output, "commands still go to the cluster of") && strings.Contains(output, "next: troupe context use host1-2")
+	if strings.Count(output, "Password for sudo") != 1 || !namesContexts || !strings.Contains(output, "reaches none of the cluster's ports") {
 		t.Errorf("the first host is added with the output:\n%s", output)
 	}
 	client := regexp.MustCompile(`troupe revoke --context=host1-2 [\w-]+`).FindString(output)

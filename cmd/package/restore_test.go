@@ -126,6 +126,7 @@ func TestRestoreFromLaptop(t *testing.T) {
 	l.Await(asUser(`troupe volume list -o json | grep -c '"lastUsedAt": "2' | grep -x 2`))
 	l.must("troupe snapshot setup --to=" + repository + " --kit=recovery.kit && troupe backup cluster.backup && troupe token revoke old")
 
+	l.refused("troupe host add --name=drill root@10.0.0.2", 5, "is a host of the cluster production")
 	l.must("troupe host add --new --name=drill root@10.0.0.3" + registry)
 	spare.installRestic()
 	const restore = "troupe restore --kit=recovery.kit --drill --context=drill"

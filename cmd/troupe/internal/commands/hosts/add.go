@@ -356,6 +356,9 @@ func (a *addition) summarize(ctx context.Context) error {
 	}
 	next := "troupe apply compose.yaml"
 	if own := contextsOf(contexts, a.hosts[0].authority); len(own) > 0 && cmp.Or(a.namedContext(), own[0]) != contexts.Current {
+		if contexts.Current != "" {
+			a.report("commands still go to the cluster of the current context, %s", cli.Printable(contexts.Current))
+		}
 		next = "troupe context use " + cli.Printable(cmp.Or(a.namedContext(), own[0]))
 	}
 	a.report("next: %s", next)

@@ -67,7 +67,7 @@ func (c *cluster) selectContext(ctx context.Context, members []*machine) error {
 	revoked := ""
 	for _, name := range candidates {
 		if failure = c.useContext(ctx, name); failure == nil {
-			return c.renameContext(ctx, name)
+			return c.renameContext(ctx, name, members)
 		} else if rest.StatusOf(failure) == http.StatusUnauthorized {
 			revoked = cmp.Or(revoked, name)
 		}
@@ -77,17 +77,23 @@ func (c *cluster) selectContext(ctx context.Context, members []*machine) error {
 	case i < 0 && revoked != "":
 		return cli.Refused(fmt.Errorf("the credential of the context %s is no longer valid; to renew it, also name the host of a master", cli.Printable(revoked)))
 	case revoked != "":
-		return c.renewContext(ctx, revoked, contexts.Contexts[revoked], members[i])
+		if err := c.renewContext(ctx, revoked, contexts.Contexts[revoked], members[i]); err != nil {
+			return err
+		}
+		return c.renameContext(ctx, revoked, members)
 	case i < 0 || isFixed:
 		return cmp.Or(failure, cli.Refused(fmt.Errorf("%s belongs to a cluster for which this computer has no context; also name the host of one of its masters", members[0].Destination)))
 	}
-	return c.createContext(ctx, contexts, members[i])
+	return c.createContext(ctx, contexts, members[i], members)
 }
 
 // renameContext gives the selected context the name that the user wants, if any.
-func (c *cluster) renameContext(ctx context.Context, name string) error {
+func (c *cluster) renameContext(ctx context.Context, name string, members []*machine) error {
 	if c.name == "" || c.name == name {
 		return nil
+	}
+	if err := c.requireAllHosts(ctx, name, members); err != nil {
+		return err
 	}
 	c.selection = nil
 	if err := c.troupe(ctx, "context", "rename", "--", name, c.name); err != nil {
@@ -149,11 +155,11 @@ func (c *cluster) renewContext(ctx context.Context, name string, settings map[st
 		return err
 	}
 	c.report("renewed the credential of the context %s; `troupe revoke %s` ends its access", cli.Printable(name), client)
-	return c.renameContext(ctx, name)
+	return nil
 }
 
 // createContext invites this computer at the host of a master, and selects the new context.
-func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, master *machine) error {
+func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, master *machine, members []*machine) error {
 	login, client, err := inviteClient(ctx, master)
 	if err != nil {
 		return err
@@ -163,6 +169,9 @@ func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, mas
 		name = fmt.Sprint(login.Name, "-", number)
 	}
 	err = c.setContext(ctx, name, login.Token, map[string]string{"master": login.Settings["master"], sshSetting: master.Destination})
+	if err == nil && c.name != "" && c.name != login.Name {
+		err = c.requireAllHosts(ctx, login.Name, members)
+	}
 	if err != nil {
 		c.selection = nil
 		return errors.Join(err, c.quiet().troupe(ctx, "context", "remove", "--", name))

@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -44,4 +45,16 @@ func (a *addition) selectByName(isNew bool) (bool, error) {
 		return false, cli.Refused(fmt.Errorf("the context %s belongs to another cluster; choose another name, or first run `troupe context rename %[1]s NEW`", a.name))
 	}
 	return false, nil
+}
+
+// requireAllHosts refuses to rename the selected cluster unless the user has listed all of its hosts. With only some of them, the user
+// probably wants a new cluster, and has mistyped an address.
+func (c *cluster) requireAllHosts(ctx context.Context, formerName string, listed []*machine) error {
+	_, all, err := c.list(ctx)
+	missing := where(all, func(h *host) bool { return !slices.ContainsFunc(listed, func(m *machine) bool { return m.is(h) }) })
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	return cli.Refused(fmt.Errorf("%s is a host of the cluster %s. For a new cluster, use other servers. To rename this one to %s, also list %s",
+		listed[0].Destination, cli.Printable(formerName), c.name, names(missing)))
 }
