@@ -142,6 +142,9 @@ func (c *Chronos) succeeded(s *framework.Session, j *job) {
 	c.fireChildren(s, j)
 }
 
+// startRetries is the minimum number of retries for a run whose command hasn't started, and so has had no effect.
+const startRetries = 2
+
 // failed schedules a retry, unless the job has no retries left since its last success, or its next run is due first.
 func (c *Chronos) failed(s *framework.Session, j *job, run *pb.Run) {
 	r, job := j.record, j.record.Job
@@ -152,7 +155,11 @@ func (c *Chronos) failed(s *framework.Session, j *job, run *pb.Run) {
 	// Both strings are in the format of timestamp, which sorts by time.
 	hopeful := job.LastError == "" || job.LastSuccess >= job.LastError
 	isTooLate := !retry.ByHand && !job.Disabled && r.Left != 0 && r.Next != 0 && r.Next < retry.NotBefore
-	if !hopeful || isTooLate || retry.Attempt > job.GetRetries() || run.State == mesos.TaskState_TASK_ERROR.String() {
+	retries := job.GetRetries()
+	if run.Termination.NeverStarted() {
+		retries = max(retries, startRetries)
+	}
+	if !hopeful || isTooLate || retry.Attempt > retries || run.State == mesos.TaskState_TASK_ERROR.String() {
 		c.countFailure(s, j, run)
 		return
 	}

@@ -43,6 +43,7 @@ type variable struct {
 type definition struct {
 	Name                 string     `json:"name"`
 	Command              string     `json:"command"`
+	Retries              int        `json:"retries"` // 0, as with cron
 	Shell                bool       `json:"shell"`
 	Arguments            []string   `json:"arguments,omitempty"`
 	Schedule             string     `json:"schedule"`

@@ -129,10 +129,10 @@ func (s *composeService) setRetries(job object) {
 	if policy.Condition != "" {
 		key = "deploy.restart_policy"
 	}
-	switch restart, limit, _ := strings.Cut(cmp.Or(policy.Condition, s.Restart), ":"); restart {
-	case "no", "none":
+	switch restart, limit, _ := strings.Cut(cmp.Or(policy.Condition, s.Restart), ":"); {
+	case restart == "no", restart == "none", restart == "" && s.deploy.RestartPolicy == nil:
 		job["retries"] = 0
-	case "", "on-failure":
+	case restart == "", restart == "on-failure":
 		if policy.MaxAttempts != nil {
 			job["retries"] = *policy.MaxAttempts
 		} else if retries, err := strconv.Atoi(limit); err == nil {
