@@ -133,7 +133,7 @@ func limitsOf(def *pb.App, wanted int) rollout.Limits {
 	maximum := int(math.Floor(float64(wanted) * (1 + over)))
 	switch { // Otherwise no instance could ever be replaced.
 	case maximum > minimum:
-	case definition.Resident(def), definition.Exclusive(def):
+	case definition.Resident(def), definition.Exclusive(def), over == 0 && definition.WritesHostPath(def):
 		minimum = maximum - 1 // The next task needs the volumes of the previous one.
 	default:
 		maximum = minimum + 1

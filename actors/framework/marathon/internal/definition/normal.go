@@ -44,7 +44,13 @@ func (s Settings) Complete(c Change, asked *pb.AppChange, role string) *pb.App {
 			return same
 		}
 	}
-	return s.define(c, asked, role, PresentRules)
+	after := s.define(c, asked, role, PresentRules)
+	// Two copies of a database would destroy its files. An unchanged app keeps its strategy, because a new one would restart it.
+	hasDefault := asked.Declared && asked.App.GetUpgradeStrategy() == nil
+	if hasDefault && mayOverlapOnHost(after) && (c.Before == nil || !equalDefinitions(c.Before, after)) {
+		after.UpgradeStrategy.MaximumOverCapacity = new(0.0)
+	}
+	return after
 }
 
 // define completes a definition by a version of the rules; see App.rules.

@@ -170,3 +170,15 @@ func FileSystemOf(definition *pb.App, external *pb.ExternalVolume) namedvolume.F
 	}
 	return f
 }
+
+// WritesHostPath reports whether an app can write to data in a folder of its host.
+func WritesHostPath(a *pb.App) bool {
+	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(v *pb.Volume) bool {
+		return path.IsAbs(namedvolume.WrittenHostPath(v.GetHostPath(), v.GetMode()))
+	})
+}
+
+// mayOverlapOnHost reports whether only its upgradeStrategy can keep the old and the new instance of an app from writing to one folder.
+func mayOverlapOnHost(a *pb.App) bool {
+	return WritesHostPath(a) && !IsPod(a) && !a.GetEveryAgent() && !HasMembers(a)
+}

@@ -212,7 +212,9 @@ func (v View) overlapEffects(c definition.Change, restarts bool) (effects volume
 		return nil
 	}
 	strategy := c.After.GetUpgradeStrategy()
-	startsFirst := !definition.Resident(c.After) && !definition.Exclusive(c.After) && (strategy.GetMinimumHealthCapacity() > 0 || strategy.GetMaximumOverCapacity() >= 1)
+	over := strategy.GetMaximumOverCapacity()
+	allowsOverlap := over >= 1 || over > 0 && strategy.GetMinimumHealthCapacity() > 0
+	startsFirst := allowsOverlap && !definition.Resident(c.After) && !definition.Exclusive(c.After)
 	before, after := volumesByPath(c.Before), volumesByPath(c.After)
 	for _, at := range values.SortedKeys(after) {
 		switch source := writtenHostPath(after[at]); {
@@ -221,7 +223,7 @@ func (v View) overlapEffects(c definition.Change, restarts bool) (effects volume
 			effects.shares(source, "lets several instances write to %s at the same time, which destroys the files of most databases", source)
 		case restarts && startsFirst:
 			effects.shares(source, "starts its new instance while the old one still writes to %s; for a database, "+
-				"set minimumHealthCapacity and maximumOverCapacity of its upgradeStrategy to 0", source)
+				"set the maximumOverCapacity of its upgradeStrategy to 0", source)
 		}
 	}
 	return effects
