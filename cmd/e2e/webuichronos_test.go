@@ -72,7 +72,7 @@ func TestChronosWebUI(t *testing.T) {
 	b.awaitText("Job report", "after backup", "Waiting for", "Related jobs")
 	b.press("Run…")
 	b.press("Run")
-	b.awaitText("The job is due.", "Not enough CPUs. Request less, or add larger agents.")
+	b.awaitText("The job is waiting.", "Not enough CPUs. Request less, or add larger agents.")
 
 	b.visit("#/graph")
 	b.awaitText("Dependencies", "✗", "report")

@@ -182,7 +182,7 @@ export function oneApp(id) {
     },
     show(changed) {
       const app = marathon.apps.get(id);
-      if (!app) return missing('app', id, 'It was deleted, has never existed, or belongs to a group that you may not view.', h('p', null, link('#/apps', 'View all apps')));
+      if (!app) return missing('app', id, undefined, h('p', null, link('#/apps', 'View all apps')));
       const [image, deployments] = [app.container?.docker?.image, versions.versions.map(Date.parse)];
       const ofMembers = volumes.filter(({id, name, member}) => id === name && member !== undefined && member < (app.members ?? 0));
       const [reasons, changes] = [diagnosis?.reasons ?? [], changesOf(app, unused)];

@@ -2,7 +2,7 @@
 
 import {amounts, amountsOf, isOver} from './format.js';
 import {lines, records} from './recordio.js';
-import {at, read, Refused, request} from './request.js';
+import {asJSON, at, read, Refused, request} from './request.js';
 
 /** @typedef {import('./format.js').Amounts} Amounts */
 /**
@@ -146,7 +146,7 @@ async function askLeader(path, init) {
  * @param {any} call @param {AbortSignal} [signal] @param {Record<string, string>} [headers]
  */
 export const call = (call, signal, headers = {}) => askLeader('/api/v1', {
-  method: 'POST', signal, body: JSON.stringify(call), headers: {'Content-Type': 'application/json', Accept: 'application/json', ...headers},
+  method: 'POST', signal, body: JSON.stringify(call), headers: {...asJSON, ...headers},
 });
 
 /** Reads the agents again, because the stream doesn't contain their used and offered resources. */

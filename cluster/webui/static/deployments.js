@@ -7,9 +7,9 @@ import {h} from './dom.js';
 import {ago, seconds} from './format.js';
 import {appPath, marathon} from './marathonstate.js';
 import {breakable, button, heading, link} from './parts.js';
-import {reasonList} from './reasons.js';
-import {read, send} from './request.js';
-import {canaryButtons} from './rollout.js';
+import {obstaclesIn, reasonList} from './reasons.js';
+import {read} from './request.js';
+import {canaryButtons, cancel} from './rollout.js';
 import {mayChange} from './rights.js';
 import {table} from './table.js';
 import {volumeWarning} from './volumes.js';
@@ -29,13 +29,13 @@ const planned = (apps) => Promise.all(apps.slice(0, 5).map(async (id) => {
 /** @param {any} deployment */
 export const rollBack = ({id, affectedApps}) => ask({
   title: 'Roll back the deployment?', button: 'Roll back', wide: true, about: 'A new deployment restores the previous versions of the apps.', fields: later(planned(affectedApps)),
-  act: () => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}`),
+  act: () => cancel(id),
 });
 
 /** @param {any} deployment */
 const stop = ({id}) => ask({
   title: 'Stop the deployment?', button: 'Stop', danger: true, about: 'The apps stay in their current state, possibly with instances of both versions.',
-  act: () => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}?force=true`),
+  act: () => cancel(id, '?force=true'),
 });
 
 /** @param {any[]} rows @param {() => void} changed */
@@ -51,12 +51,12 @@ export const deploymentTable = (rows, changed) => table({
 });
 
 /** @param {string} id */
-const appLink = (id) => link(`#/apps${id.split('/').map(encodeURIComponent).join('/')}`, breakable(id));
+const appLink = (id) => link(appPath(id).replace('/v2', '#'), breakable(id));
 
 /** Pods have no page of their own, but are in the list of apps. @param {string} id */
 const podLink = (id) => link('#/apps', breakable(id));
 
-/** The maximum number of apps and pods whose reasons the page reads. */
+/** Limits the requests for reasons. */
 const explained = 20;
 
 /** @param {any} deployment @returns {string[]} */
@@ -68,9 +68,8 @@ let statuses = new Map();
 
 /** Shows what the deployment of an app or a pod waits for. @param {any} status */
 function obstacles(status) {
-  /** @type {import('./reasons.js').Diagnosis|undefined} */
   const diagnosis = (status?.app ?? status)?.diagnosis;
-  return diagnosis && reasonList(diagnosis.reasons.filter(({blocking}) => blocking),
+  return diagnosis && reasonList(obstaclesIn(diagnosis.reasons),
     [(status.app ? appLink : podLink)(diagnosis.id), `: ${diagnosis.summary}`]);
 }
 

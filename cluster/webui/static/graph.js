@@ -3,7 +3,7 @@
 import {chronos, lastResult, readJobs, stateOf} from './chronosstate.js';
 import {h, svg} from './dom.js';
 import {number} from './format.js';
-import {layers} from './layers.js';
+import {childrenIn, layers} from './layers.js';
 import {heading, to} from './parts.js';
 import {place, remember} from './shell.js';
 
@@ -51,10 +51,8 @@ export function relatives(name) {
     for (const one of found) for (const other of next(/** @type {Job} */ (chronos.jobs.get(one)))) if (chronos.jobs.has(other)) found.add(other);
     return found;
   };
-  /** @type {Map<string, string[]>} */
-  const children = new Map();
-  for (const job of chronos.jobs.values()) for (const parent of job.parents ?? []) children.set(parent, [...children.get(parent) ?? [], job.name]);
-  const all = new Set([...reach((job) => job.parents ?? []), ...reach((job) => children.get(job.name) ?? [])]);
+  const children = childrenIn(chronos.jobs.values());
+  const all = new Set([...reach((job) => job.parents ?? []), ...reach((job) => children(job).map((child) => child.name))]);
   return [...chronos.jobs.values()].filter((job) => all.has(job.name));
 }
 

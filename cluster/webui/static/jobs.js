@@ -8,7 +8,7 @@ import {ago, amounts, amountsText, duration, number, time} from './format.js';
 import {drawing, graph, relatives} from './graph.js';
 import {create, disable, edit, enable, kill, remove, runNow} from './jobforms.js';
 import {badge, button, facts, heading, link, loading, logsOf, missing, notice, outputLinks, related, stateBadge, to} from './parts.js';
-import {reasonList} from './reasons.js';
+import {obstaclesIn, reasonList} from './reasons.js';
 import {read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {compare, table} from './table.js';
@@ -90,18 +90,17 @@ export function oneJob(name) {
     },
     show(changed) {
       const job = chronos.jobs.get(name);
-      if (!job) return missing('job', name, 'It was deleted, has never existed, or belongs to a group that you may not view.', h('p', null, link('#/jobs', 'View all jobs')));
+      if (!job) return missing('job', name, undefined, h('p', null, link('#/jobs', 'View all jobs')));
       if (!found) return [heading(['Job ', name], jobState(job)), loading()];
       const definition = found.job;
       const around = relatives(name);
-      const obstacles = (found.reasons ?? []).filter((/** @type {import('./reasons.js').Reason} */ {blocking}) => blocking);
       const failed = job.last && lastResult(job)[1] === 'bad' && job.last;
       return [
         heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`, failed ? found.past.at(-1)?.taskId : undefined)}, 'Logs'), mayIn('deployer', job.group ?? '/') && [button('Run…', () => runNow(name)), found.runs.length > 0 && button('Kill…', () => kill(name), true),
           button('Edit…', () => edit(found)), job.disabled ? (job.parents || job.left !== 0) && button('Enable…', () => enable(found)) : button('Disable…', () => disable(found)),
           button('Delete…', () => remove(name), true)]),
         definition.description && h('p', null, definition.description),
-        reasonList(obstacles, job.state === 'waiting' ? 'The job is due.' : 'The job is waiting.'),
+        reasonList(obstaclesIn(found.reasons), 'The job is waiting.'),
         failed && notice(h('strong', null, 'Last run failed '), ago(failed.ended / 1000), `: ${failed.message || lastResult(job)[0]} `, found.past.slice(-1).map((/** @type {any} */ run) => outputLinks(framework, run.agentId, run.taskId)),
           (job.failures ?? 0) > 1 && `\n${number(job.failures ?? 0)} consecutive runs failed.`),
         facts([

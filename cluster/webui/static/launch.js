@@ -7,7 +7,7 @@ import {isOver} from './format.js';
 import {frameworkPages} from './frameworks.js';
 import {link, to} from './parts.js';
 import {records} from './recordio.js';
-import {request, submit} from './request.js';
+import {asJSON, request, submit} from './request.js';
 import {servicesOf} from './services.js';
 
 /** The maximum time for which a task can continue after this page, its framework, has disconnected. */
@@ -59,7 +59,7 @@ class Job {
   post(call, signal) {
     return request('/api/v1/scheduler', {
       method: 'POST', signal, body: JSON.stringify({...call, ...this.framework && {framework_id: {value: this.framework}}}),
-      headers: {'Content-Type': 'application/json', Accept: 'application/json', ...this.stream && {'Mesos-Stream-Id': this.stream}},
+      headers: {...asJSON, ...this.stream && {'Mesos-Stream-Id': this.stream}},
     });
   }
 

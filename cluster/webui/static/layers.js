@@ -60,15 +60,13 @@ function groups(nodes) {
 /** Assigns each node to the level after the last of its parents. @param {Node[]} group @returns {Node[][]} */
 function levelsOf(group) {
   const waiting = new Map(group.map((node) => [node.name, node.parents?.length ?? 0]));
-  /** @type {Map<string, Node[]>} */
-  const children = new Map();
-  for (const node of group) for (const parent of node.parents ?? []) children.set(parent, [...children.get(parent) ?? [], node]);
+  const children = childrenIn(group);
   const levels = [];
   for (let level = group.filter((node) => !node.parents?.length); level.length > 0;) {
     levels.push(level);
     const next = [];
     for (const node of level) {
-      for (const child of children.get(node.name) ?? []) {
+      for (const child of children(node)) {
         const left = (waiting.get(child.name) ?? 0) - 1;
         waiting.set(child.name, left);
         if (left === 0) next.push(child);
@@ -84,9 +82,7 @@ function straighten(levels) {
   /** @type {Map<string, number>} */
   const position = new Map();
   const note = (/** @type {Node[]} */ level) => level.forEach((node, i) => position.set(node.name, (i + 0.5) / level.length));
-  /** @type {Map<string, string[]>} */
-  const children = new Map();
-  for (const node of levels.flat()) for (const parent of node.parents ?? []) children.set(parent, [...children.get(parent) ?? [], node.name]);
+  const children = childrenIn(levels.flat());
   levels.forEach(note);
   const order = (/** @type {Node[]} */ level, /** @type {(node: Node) => string[]} */ neighbours) => {
     const wish = new Map(level.map((node) => {
@@ -98,6 +94,13 @@ function straighten(levels) {
   };
   for (let round = 0; round < 4; round++) {
     for (const level of levels.slice(1)) order(level, (node) => node.parents ?? []);
-    for (const level of levels.slice(0, -1).reverse()) order(level, (node) => children.get(node.name) ?? []);
+    for (const level of levels.slice(0, -1).reverse()) order(level, (node) => children(node).map(({name}) => name));
   }
+}
+
+/** @param {Iterable<Node>} nodes @returns {(parent: Node) => Node[]} */
+export function childrenIn(nodes) {
+  const children = new Map();
+  for (const node of nodes) for (const parent of node.parents ?? []) children.set(parent, [...children.get(parent) ?? [], node]);
+  return ({name}) => children.get(name) ?? [];
 }

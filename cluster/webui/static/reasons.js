@@ -1,4 +1,4 @@
-// The reasons that a framework gives for the state of an app, a pod or a job, with their next steps.
+// The reasons for the state of an app, a pod or a job, with their next steps.
 
 import {h} from './dom.js';
 import {capital} from './format.js';
@@ -30,7 +30,6 @@ const pages = {
   'mark-gone': (agent) => ofCluster(to('agents', agent)),
   'list-agents': () => ofCluster('#/agents'),
   'list-problems': () => ofCluster('#/problems'),
-  'list-roles': () => ofCluster('#/roles'),
   'list-usage': () => ofCluster('#/tasks'),
   'list-volumes': () => '#/volumes',
   'list-windows': () => ofCluster('#/maintenance'),
@@ -44,6 +43,9 @@ function stepOf({text, action, arguments: args = []}, changes) {
 
 /** Returns the advice and the steps of a reason. @param {Reason} reason @param {Changes} changes */
 export const instructions = ({advice = '', next = []}, changes) => [withCommands(advice), next.map((step) => stepOf(step, changes))];
+
+/** @param {Reason[]} reasons */
+export const obstaclesIn = (reasons = []) => reasons.filter(({blocking}) => blocking);
 
 /** @param {Reason[]} reasons @param {any} title @param {Changes} [changes] */
 export const reasonList = (reasons, title, changes = {}) => reasons.length > 0 &&

@@ -15,6 +15,8 @@ export class Refused extends Error {
 /** The consequences that the user has accepted in the open dialog, as KIND:SUBJECT. Servers refuse a change with any other. */
 export const acceptance = {keys: /** @type {string[]} */ ([])};
 
+export const asJSON = {'Content-Type': 'application/json', Accept: 'application/json'};
+
 /** Converts an error from Marathon or Chronos, which is JSON with a list of details. @param {string} text */
 function reason(text) {
   try {
@@ -80,7 +82,7 @@ export const read = async (path, init) => (await request(path, {...init, headers
 /** @param {any} body @returns {RequestInit} */
 const withJSON = (body) => ({
   body: body === undefined ? undefined : typeof body === 'string' ? body : JSON.stringify(body),
-  headers: {'Content-Type': 'application/json', Accept: 'application/json'},
+  headers: asJSON,
 });
 
 /** Sends JSON. @param {string} method @param {string} path @param {any} [body] @param {AbortSignal} [signal] */

@@ -19,10 +19,13 @@ export const promote = (id) => ask({
   act: () => send('POST', `/v2/deployments/${encodeURIComponent(id)}/promote`),
 });
 
-/** @param {string} id of a deployment */
+/** @param {string} id */
+export const cancel = (id, query = '') => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}${query}`);
+
+/** @param {string} id */
 const abort = (id) => ask({
   title: 'Abort the deployment?', button: 'Abort', danger: true, about: 'The canaries stop, and all apps of the deployment get their previous definitions back.',
-  act: () => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}`),
+  act: () => cancel(id),
 });
 
 /** The buttons of a deployment that tries canaries; null for others. @param {any} deployment */

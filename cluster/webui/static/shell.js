@@ -1,6 +1,6 @@
 // Shows the page for the current address, and updates it after changes.
 
-import {h, morph} from './dom.js';
+import {byID, h, morph} from './dom.js';
 import {closeMenuWhenDone, showMenu} from './menu.js';
 import {loading} from './parts.js';
 import {mayAnywhere} from './rights.js';
@@ -11,7 +11,6 @@ import {mayAnywhere} from './rights.js';
  * the state has been read; leave: is called at the end
  */
 
-const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 
 /** Returns the unescaped parts of the address. */
 export function place() {
@@ -38,7 +37,7 @@ export function remember(name, value) {
  * @returns {() => void} to be called after each change
  */
 export function run({name, menu, find, source, help}) {
-  const [main, nav, connection] = ['main', 'nav', 'connection'].map(element);
+  const [main, nav, connection] = ['main', 'nav', 'connection'].map(byID);
   /** @type {Page|undefined} */
   let page;
   let due = false;
@@ -105,7 +104,7 @@ export function run({name, menu, find, source, help}) {
     refresh();
   }
 
-  element('skip').onclick = (event) => { event.preventDefault(); main.focus(); };
+  byID('skip').onclick = (event) => { event.preventDefault(); main.focus(); };
   addEventListener('hashchange', () => {
     document.querySelector('dialog')?.close();
     route();

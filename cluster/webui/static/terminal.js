@@ -1,15 +1,14 @@
 // A terminal in a running task: terminal.html?task=ID, and optionally framework=ID. The master connects it to the agent.
 
+import {byID} from './dom.js';
 import {at, Refused, request} from './request.js';
 import {FitAddon} from './xterm/fit.js';
 import {Terminal} from './xterm/xterm.js';
 
-/** @param {string} id */
-const element = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const query = new URLSearchParams(location.search);
 const task = query.get('task') ?? '';
-const [main, status, again] = [element('main'), element('connection'), element('again')];
-element('task').textContent = task;
+const [main, status, again] = [byID('main'), byID('connection'), byID('again')];
+byID('task').textContent = task;
 document.title = `${task} – Terminal`;
 
 const screen = new Terminal({fontSize: 14, cursorBlink: true, scrollback: 10_000});

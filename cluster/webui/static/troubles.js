@@ -9,7 +9,10 @@ import {at, read} from './request.js';
 import {servicesOf} from './services.js';
 import {compare} from './table.js';
 
-/** @typedef {{kind: string, severity: string, text: string, observer?: string, since?: number, affected?: string[], affected_count?: number, next?: string, hosts?: string[], consequences?: Trouble[]}} Trouble */
+/**
+ * @typedef {{kind: string, severity: string, text: string, observer?: string, since?: number, affected?: string[], affected_count?:
+ *   number, next?: string, hosts?: string[], consequences?: Trouble[]}} Trouble
+ */
 
 /** @type {Trouble[]|undefined} */
 let found;
@@ -33,7 +36,10 @@ export const severityKind = (severity) => severities[severity]?.[1] ?? 'warn';
 /** @param {string} severity */
 export const severityBadge = (severity) => badge(...severities[severity] ?? [severity, 'warn']);
 
-/** Returns the page of an app or job. Without access through the master, it is at the service's own address. @param {string} kind @param {string} observer of the problem @param {string} hash */
+/**
+ * Returns the page of an app or job. Without access through the master, it is at the service's own address.
+ * @param {string} kind @param {string} observer of the problem @param {string} hash
+ */
 function serviceLink(kind, observer, hash) {
   const services = servicesOf(kind);
   const named = services.findIndex(({name}) => name === observer);
@@ -43,9 +49,13 @@ function serviceLink(kind, observer, hash) {
   return own && `${own.url.replace(/\/$/, '')}/${hash}`;
 }
 
-/** The pages that answer the same question as a command, and the texts of the links to them. @type {[RegExp, (name: string) => string, (name: string, observer: string) => string|undefined][]} */
+/**
+ * The pages that answer the same question as a command, and the texts of the links to them.
+ * @type {[RegExp, (name: string) => string, (name: string, observer: string) => string|undefined][]}
+ */
 const answers = [
-  [/^troupe (?:why|app show|app promote|app cancel) (\/.+)$/, (id) => `Open app ${id}`, (id, observer) => serviceLink('marathon', observer, `#/apps${id}`)],
+  [/^troupe (?:why|app show|app promote|app cancel) (\/.+)$/, (id) => `Open app ${id}`,
+    (id, observer) => serviceLink('marathon', observer, `#/apps${id}`)],
   [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, observer) => serviceLink('chronos', observer, to('jobs', name))],
   [/^troupe batch show (\d+)$/, (id) => `Open batch job ${id}`, (id) => to('batch', id)],
   [/^troupe job list$/, () => 'Open jobs', (_, observer) => serviceLink('chronos', observer, '#/jobs')],
@@ -55,13 +65,16 @@ const answers = [
     return found && to('agents', found.id);
   }],
   [/^troupe why ([^/].*)$/, (name) => `See why: ${name}`, (name) => `#/search?${new URLSearchParams({for: name})}`],
-  [/^troupe maintenance /, () => 'Open maintenance', () => '#/maintenance'],
+  [/^troupe (maintenance(?= )|masters$)/, (page) => `Open ${page}`, (page) => `#/${page}`],
   [/^troupe quota$/, () => 'Open roles', () => '#/roles'],
   [/^troupe trouble --master=([\w.:[\]-]+:\d+)/, (address) => `Open master ${address}`, (address) => `//${address}/`],
-  [/^troupe masters$/, () => 'Open masters', () => '#/masters'],
 ];
 
-/** Returns a link to the page that has the same answer as a command. For a shell command on a host, the link shows what the master knows about the host. @param {string} command @param {string} observer @param {string[]} hosts of the problem, as their agents are named */
+/**
+ * Returns a link to the page that has the same answer as a command. For a shell command on a host, the link shows what the master knows
+ * about the host.
+ * @param {string} command @param {string} observer @param {string[]} hosts of the problem, as their agents are named
+ */
 function nextStep(command, observer, hosts) {
   const plain = command.replace(/ -- /, ' ').replace(/'([^']*)'/g, '$1');
   for (const [form, title, page] of answers) {
@@ -79,17 +92,21 @@ function affectedLink(name, observer) {
   if (batchJob && !servicesOf('chronos').some((service) => service.name === observer)) return link(to('batch', batchJob), name);
   const [, kind, id] = /^(app|job|agent) (\S+)$/.exec(name) ?? [];
   if (kind === 'agent') return `agent ${hostName(id)}`;
-  const href = kind && (kind === 'app' ? serviceLink('marathon', observer, `#/apps${id}`) : serviceLink('chronos', observer, to('jobs', id)));
+  const href = kind && (kind === 'app' ? serviceLink('marathon', observer, `#/apps${id}`) :
+    serviceLink('chronos', observer, to('jobs', id)));
   return href ? link(href, name) : name;
 }
 
 /** @param {Trouble} trouble @param {boolean} isConsequence @param {boolean} [brief] */
-function row({severity, text, observer = '', since, affected = [], affected_count = 0, next, hosts = [], consequences = []}, isConsequence, brief) {
+function row({severity, text, observer = '', since, affected = [], affected_count = 0, next, hosts = [], consequences = []},
+  isConsequence, brief) {
   return h('tr', isConsequence ? {class: 'consequence'} : null,
     h('td', null, severityBadge(severity)),
     h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text),
       brief && consequences.length > 0 && h('small', {class: 'hits'}, 'causes ', link('#/problems', counted(consequences.length, 'more problem'))),
-      affected.length > (brief ? 1 : 0) && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, observer)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
+      affected.length > (brief ? 1 : 0) && h('small', {class: 'hits'}, 'affects ',
+        affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, observer)]),
+        affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
     h('td', null, next && nextStep(next, observer, hosts)));
 }

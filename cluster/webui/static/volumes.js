@@ -68,7 +68,7 @@ export function volumePage(name) {
       if (!all) return [heading(name ? `Volume ${name}` : 'Volumes'), loading()];
       const volumes = all.volumes.filter((volume) => !name || volume.name === name);
       const snapshots = all.backups.snapshots.filter(({volume}) => !name || volume === name);
-      if (name && volumes.length + snapshots.length === 0) return missing('volume', name, 'It was deleted, has never existed, or belongs to a group that you may not view.');
+      if (name && volumes.length + snapshots.length === 0) return missing('volume', name);
       const current = volumes.find(({id}) => id === name);
       return [
         heading(name ? `Volume ${name}` : 'Volumes', current ? stateOfVolume(current) : name && volumes.length === 0 && badge('deleted', 'over')),
