@@ -261,7 +261,7 @@ func TestRemovalOfHostNamesItsVolume(t *testing.T) {
 
 var acceptFlags = regexp.MustCompile(`repeat the command with (--accept=.*)`)
 
-// accepts expects that a command is refused because of a consequence that matches the pattern, and repeats it with the flags that it prints.
+// accepts expects that a command is refused because of a consequence that matches the pattern, and repeats it with the printed flags.
 func (c *volumeCluster) accepts(pattern string, args ...string) {
 	c.t.Helper()
 	got := troupe(c.t, append([]string{"MESOS_MASTER=" + c.master.address}, c.env...), args...)

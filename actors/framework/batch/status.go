@@ -32,7 +32,8 @@ func (q *queue) status(s *framework.Session, j *job, withItems bool) *pb.Status 
 		for _, item := range j.sortedItems() {
 			status.Items = append(status.Items, proto.CloneOf(item))
 		}
-		status.Reasons = slices.DeleteFunc([]*reason.Reason{why, j.firstFailure(status.Items)}, func(one *reason.Reason) bool { return one == nil })
+		reasons := []*reason.Reason{why, j.firstFailure(status.Items)}
+		status.Reasons = slices.DeleteFunc(reasons, func(one *reason.Reason) bool { return one == nil })
 	}
 	return status
 }
