@@ -61,12 +61,13 @@ func askInside(address, path string, into any) error {
 	return json.NewDecoder(response.Body).Decode(into)
 }
 
-// runInside starts a daemon in the test's network.
+// runInside starts a daemon in the test's network, under its name in Mesos.
 func runInside(t *testing.T, args ...string) *daemon {
 	t.Helper()
 	d := asDaemon(t, args[0], args)
 	d.log = &log{}
-	d.command = exec.Command(binary, args...)
+	d.command = exec.Command(binary, args[1:]...)
+	d.command.Args[0] = "mesos-" + args[0]
 	d.command.Stdout, d.command.Stderr = d.log, d.log
 	if err := d.command.Start(); err != nil {
 		t.Fatal(err)
@@ -74,7 +75,7 @@ func runInside(t *testing.T, args ...string) *daemon {
 	return d
 }
 
-// Without --ip, a master listens on all addresses of its host and advertises the one by which others reach it,
+// Without --ip, mesos-master listens on all addresses of its host and advertises the one by which others reach it,
 // regardless of the host's name. Agents can use any of its addresses.
 func TestListenOnAllAddressesByDefault(t *testing.T) {
 	t.Parallel()

@@ -234,7 +234,7 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,
 	"traces": "troupe local --trace=DIR -- sh -c 'echo hello'",
 	"why": startMaster + `
-		serve troupe agent --master=MASTER:5050 --work_dir=/var/lib/troupe/agent --hostname=host1
+		serve troupe agent --ip=0.0.0.0 --master=MASTER:5050 --work_dir=/var/lib/troupe/agent --hostname=host1
 		troupe execute --name=fragile --command='exit 3' || true
 		setsid troupe execute --name=big --resources='cpus:1000;mem:32' --command=true > /dev/null 2>&1 &`,
 }

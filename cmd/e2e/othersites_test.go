@@ -11,10 +11,10 @@ import (
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// Each HTTP port of the troupe-* services refuses what a page of another site can send.
+// By default, each HTTP port of a daemon refuses what a page of another site can send.
 func TestDaemonsRefuseOtherSites(t *testing.T) {
 	t.Parallel()
-	dir, sites := processtest.TempDir(t), []string{"--refuse_other_sites", "--allowed_hosts=cluster.example,*.internal"}
+	dir, sites := processtest.TempDir(t), []string{"--allowed_hosts=cluster.example,*.internal"}
 	master := start(t, "master", append(sites, "--work_dir="+filepath.Join(dir, "master"), "--service_principals=marathon")...)
 	with := func(name string) []string {
 		return append([]string{"--master=" + master.address, "--work_dir=" + filepath.Join(dir, name)}, sites...)
@@ -54,13 +54,6 @@ func TestDaemonsRefuseOtherSites(t *testing.T) {
 		}
 		if name, script := status("other.example", ""), status(d.address, "?jsonp=f"); name != http.StatusForbidden || script != http.StatusForbidden {
 			t.Errorf("%s: status %d for a foreign name, %d for JSONP", d.name, name, script)
-		}
-		file := "defaults/" + d.name + ".yaml"
-		if d.name == "dns" {
-			file = "troupe-dns.service"
-		}
-		if content, err := os.ReadFile("../package/files/" + file); !strings.Contains(string(content), "refuse_other_sites") {
-			t.Errorf("%s doesn't set the flag: %v", file, err)
 		}
 	}
 	if got := troupe(t, nil, "master", "--allowed_hosts=https://cluster.example"); got.status == 0 || !strings.Contains(got.stderr, "without scheme and port") {

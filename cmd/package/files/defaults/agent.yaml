@@ -8,7 +8,6 @@ http_credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
 authenticate_http_readwrite: true
 verify_executors: true
-refuse_other_sites: true
 isolation: auto
 private_task_files: true
 named_ports: true

@@ -1,6 +1,5 @@
 # Defaults of troupe-marathon. To change them, set the same flags in /etc/troupe/marathon.yaml.
 http_address: 127.0.0.1
-refuse_other_sites: true
 # With the timeouts in master.yaml, instances are replaced 36 to 40 seconds after their host was lost.
 min_unreachable_time: 22secs
 no_backoff_after: 10secs

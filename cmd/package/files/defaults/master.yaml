@@ -9,7 +9,6 @@ authenticate_agents: true
 authenticate_frameworks: true
 authenticate_http_frameworks: true
 authenticate_http_readwrite: true
-refuse_other_sites: true
 service_principals: troupe
 network_range: auto
 contended_offer_timeout: 10secs

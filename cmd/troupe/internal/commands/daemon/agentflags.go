@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
@@ -51,8 +50,8 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	}
 	options, agent := &f.options, f.options.Agent
 	options.Heartbeat = 30 * time.Second
-	options.Systemd = true                                     // only for the service, not for programs that embed an agent
-	if strings.HasPrefix(filepath.Base(os.Args[0]), "mesos") { // Under its names, the default of Mesos stays.
+	options.Systemd = true // only for the service, not for programs that embed an agent
+	if hasOriginalName() {
 		*agent.ReconfigurationPolicy = "equal"
 	}
 	f.imageFlags = defineImageFlags(set, options)

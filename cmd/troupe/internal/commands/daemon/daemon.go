@@ -4,6 +4,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/quorum"
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
@@ -48,7 +50,8 @@ func newMasterCommand(line []string) *cobra.Command {
 		if err != nil {
 			return cli.UsageError{Err: err}
 		}
-		if err := checkFormer(options); err != nil {
+		hasState := options.WorkDir != "" && statestore.Exists(options.WorkDir)
+		if err := cmp.Or(checkFormer(options), f.checkFormerAddress(options.WorkDir, hasState)); err != nil {
 			return err
 		}
 		node.ReduceGC()
@@ -58,6 +61,7 @@ func newMasterCommand(line []string) *cobra.Command {
 			return err
 		}
 		defer master.Stop()
+		f.recordAddress(log, options.WorkDir)
 		log.Info().Str("address", master.Address()).Msg("the master is up")
 		f.warnOfLoopback(log, options.Place, master.Address())
 		return master.Wait(command.Context())
@@ -120,11 +124,15 @@ func (f *agentFlags) run(ctx context.Context, config []*string) error {
 		log.Info().Msg("stopping all tasks")
 		return node.StopTasks(ctx, options)
 	}
+	if err := f.checkFormerAddress(options.Agent.WorkDir, checkpoint.PreviousAgent(options.Agent.WorkDir) != nil); err != nil {
+		return err
+	}
 	agent, err := node.StartAgent(ctx, options)
 	if err != nil {
 		return err
 	}
 	defer agent.Stop()
+	f.recordAddress(log, options.Agent.WorkDir)
 	saveMemory(ctx)
 	leaveOnSignal(ctx, agent)
 	log.Info().Str("address", agent.Address()).Msg("the agent is up")
@@ -174,6 +182,9 @@ func (f *masterFlags) find(log zerolog.Logger, logFile string) (node.MasterOptio
 		others = slices.Clone(options.Election.Ensemble.Servers)
 	}
 	options.Place, wrongPlace = f.place(others, "")
+	if wrongPlace == nil && options.Election != nil && f.defaultsToLoopback() {
+		wrongPlace = missingAddress("the agents in ZooKeeper's registry may be on other hosts")
+	}
 	if wrongPlace == nil {
 		options.Quorum, wrongPlace = f.members(&options.Place)
 	}

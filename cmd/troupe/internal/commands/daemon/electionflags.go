@@ -96,7 +96,7 @@ func (f *masterFlags) members(place *node.Place) (*node.Quorum, error) {
 			return nil, fmt.Errorf("flag --masters: %s and %s are both this host; list each master once", quorum.Self, address)
 		}
 		quorum.Self = address
-		if f.ip == "" && f.ipDiscoveryCommand == "" && f.known.IP == "" && at >= 0 && !net.ParseIP(ips[at]).IsLoopback() {
+		if f.advertisesDetected() && at >= 0 && !net.ParseIP(ips[at]).IsLoopback() {
 			place.IP = ips[at]
 		}
 	}

@@ -347,9 +347,7 @@ func (h *hostSettings) run() error {
 		return err
 	}
 	h.moveSecrets()
-	if policy := "MESOS_RECONFIGURATION_POLICY"; h.daemon != "master" && h.variable(policy) == "" { // The agent can't see the wrapper's name.
-		h.environment = append(h.environment, policy+"=equal")
-	}
+	h.environment = append(h.environment, calledAsVariable+"=mesos-"+h.daemon)
 	program, arguments := self, append([]string{"troupe", h.daemon}, h.flags...)
 	if h.variable("ULIMIT") != "" {
 		if program, err = exec.LookPath(shell()); err != nil {

@@ -53,7 +53,7 @@ func defineListenFlags(set *flags.Set, port uint16) *listenFlags {
 		},
 	}
 	set.Optional("advertise_port", "ssl_require_client_cert", "ssl_support_downgrade")
-	set.TextVar(&f.ip, "ip", "IP address to listen on and to advertise to other nodes (default: all addresses)")
+	set.TextVar(&f.ip, "ip", "IP address to listen on and to advertise to other nodes (default: "+loopbackIP+")")
 	set.TextVar(&f.ipDiscoveryCommand, "ip_discovery_command", "command that prints the IP address to listen on")
 	set.Uint16Var(&f.port, "port", "port to listen on; 0: any")
 	set.TextVar(&f.known.IP, "advertise_ip", "IP address that other nodes connect to (default: --ip, or detected)")
@@ -72,8 +72,8 @@ func defineListenFlags(set *flags.Set, port uint16) *listenFlags {
 }
 
 // place resolves addresses and names. A daemon listens on --ip or on the output of the discovery command, otherwise on
-// all addresses. It advertises the configured address, otherwise the one on which it listens, otherwise the one that
-// ownAddress selects. It keeps its previous hostname (host.KeepName).
+// loopback, or on all addresses under the names of Mesos. It advertises the configured address, otherwise the one on which it listens,
+// otherwise the one that ownAddress selects. It keeps its previous hostname (host.KeepName).
 func (f *listenFlags) place(others []string, formerName string) (node.Place, error) {
 	place, err := f.addresses(others, formerName)
 	certificates, wrongFiles := f.certificates()
@@ -86,7 +86,12 @@ func (f *listenFlags) addresses(others []string, formerName string) (node.Place,
 	if err != nil {
 		return node.Place{}, err
 	}
-	if ip == nil {
+	if f.defaultsToLoopback() {
+		if err := requireLocalPeers(append([]string{f.known.IP}, others...)...); err != nil {
+			return node.Place{}, err
+		}
+		ip = net.ParseIP(loopbackIP)
+	} else if ip == nil {
 		ip = net.IPv4zero
 	}
 	known := ip
@@ -132,10 +137,16 @@ func (f *listenFlags) knownPort() (uint16, error) {
 // warnOfLoopback logs a warning if a loopback address was selected automatically, since other machines can't reach it.
 func (f *listenFlags) warnOfLoopback(log zerolog.Logger, place node.Place, address string) {
 	host, _, _ := net.SplitHostPort(address)
-	if f.ip == "" && f.ipDiscoveryCommand == "" && f.known.IP == "" && net.ParseIP(host).IsLoopback() {
+	if f.advertisesDetected() && net.ParseIP(host).IsLoopback() {
 		log.Warn().Str("address", address).Strs("candidates", place.Candidates).
 			Msg("other machines can't reach this node at its advertised address; set --advertise_ip")
 	}
+}
+
+// advertisesDetected reports whether the daemon listens on all addresses, and no flag says which one to advertise.
+func (f *listenFlags) advertisesDetected() bool {
+	listensOnAll := f.ip == "" && f.ipDiscoveryCommand == "" && hasOriginalName() || net.ParseIP(f.ip).IsUnspecified()
+	return listensOnAll && f.known.IP == ""
 }
 
 // certificates returns nil without TLS. It reads the files once to check them.

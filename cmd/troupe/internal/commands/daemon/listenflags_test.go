@@ -18,9 +18,10 @@ func TestLoopbackWarning(t *testing.T) {
 		ip, address string
 		warned      bool
 	}{
-		{"", "127.0.1.1:5050", true},
-		{"", "[::1]:5050", true},
-		{"", "10.0.0.1:5050", false},
+		{"0.0.0.0", "127.0.1.1:5050", true},
+		{"0.0.0.0", "[::1]:5050", true},
+		{"0.0.0.0", "10.0.0.1:5050", false},
+		{"", "127.0.0.1:5050", false},
 		{"127.0.0.1", "127.0.0.1:5050", false},
 	} {
 		f := defineListenFlags(flags.On(pflag.NewFlagSet("test", pflag.ContinueOnError)), 5050)
@@ -43,22 +44,26 @@ func TestPlace(t *testing.T) {
 		port        uint16
 		mentioned   string
 	}{
-		{name: "nothing given", bind: "0.0.0.0:5050"},
+		{name: "nothing given", bind: "127.0.0.1:5050", ip: "127.0.0.1"},
+		{name: "advertised to other hosts", args: []string{"--advertise_ip=10.0.0.1"}, mentioned: "--ip is required"},
 		{name: "flag", args: []string{"--ip=127.0.0.1"}, environment: map[string]string{libprocessIP: "10.0.0.1"}, bind: "127.0.0.1:5050", ip: "127.0.0.1"},
 		{name: "variable", environment: map[string]string{libprocessIP: "127.0.0.1"}, bind: "127.0.0.1:5050", ip: "127.0.0.1"},
 		{name: "all by flag", args: []string{"--ip=0.0.0.0"}, bind: "0.0.0.0:5050"},
 		{name: "discovered", args: []string{"--ip_discovery_command=echo 127.0.0.2"}, environment: map[string]string{libprocessIP: "127.0.0.1"}, bind: "127.0.0.2:5050", ip: "127.0.0.2"},
 		{
 			name: "advertised by variables", environment: map[string]string{libprocessAdvertiseIP: "127.0.0.3", libprocessAdvertisePort: "80"},
-			bind: "0.0.0.0:5050", ip: "127.0.0.3", port: 80,
+			bind: "127.0.0.1:5050", ip: "127.0.0.3", port: 80,
 		},
 		{
 			name: "advertised by flags", args: []string{"--advertise_ip=127.0.0.4", "--advertise_port=81"},
-			environment: map[string]string{libprocessAdvertiseIP: "127.0.0.3", libprocessAdvertisePort: "80"}, bind: "0.0.0.0:5050", ip: "127.0.0.4", port: 81,
+			environment: map[string]string{libprocessAdvertiseIP: "127.0.0.3", libprocessAdvertisePort: "80"}, bind: "127.0.0.1:5050", ip: "127.0.0.4", port: 81,
 		},
 		{name: "both", args: []string{"--ip=127.0.0.1", "--ip_discovery_command=echo 127.0.0.2"}, mentioned: "--ip_discovery_command"},
 		{name: "no address", environment: map[string]string{libprocessIP: "here"}, mentioned: libprocessIP},
-		{name: "no advertised address", environment: map[string]string{libprocessAdvertiseIP: "there"}, mentioned: libprocessAdvertiseIP},
+		{
+			name: "no advertised address", args: []string{"--ip=0.0.0.0"}, environment: map[string]string{libprocessAdvertiseIP: "there"},
+			mentioned: libprocessAdvertiseIP,
+		},
 		{name: "no port", environment: map[string]string{libprocessAdvertisePort: "http"}, mentioned: libprocessAdvertisePort},
 	} {
 		t.Run(test.name, func(t *testing.T) {

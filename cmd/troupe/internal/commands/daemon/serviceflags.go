@@ -169,6 +169,9 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 			},
 		})
 	}
+	if err := f.defaultToLoopback(instance); err != nil {
+		return nil, cli.UsageError{Err: err}
+	}
 	at, err := f.listen()
 	if err != nil {
 		return nil, err

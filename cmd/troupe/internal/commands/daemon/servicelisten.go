@@ -33,7 +33,7 @@ type serviceListen struct {
 func (l *serviceListen) define(set *flags.Set) {
 	defer set.Section("API")()
 	l.port, l.securePort = cmp.Or(l.port, 8080), cmp.Or(l.securePort, 8443)
-	set.TextVar(&l.address, "http_address", "address to listen on (default: all)")
+	set.TextVar(&l.address, "http_address", "address to listen on (default: "+loopbackIP+")")
 	set.Uint16Var(&l.port, "http_port", "API port")
 	set.BoolVar(&l.withoutHTTP, "disable_http", "disable HTTP, and serve HTTPS only")
 	set.TextVar(&l.secureAddress, "https_address", "address to listen on for HTTPS (default: --http_address)")

@@ -30,7 +30,7 @@ type siteFlags struct {
 
 func defineSiteFlags(set *flags.Set) *siteFlags {
 	defer set.Section("Requests of web pages")()
-	f := &siteFlags{}
+	f := &siteFlags{refuse: !hasOriginalName()}
 	set.BoolVar(&f.refuse, "refuse_other_sites", "refuse foreign host names and JSONP from other web sites in requests without a credential")
 	set.TextFunc("allowed_hosts", "", "host names to exempt from --refuse_other_sites, comma-separated: name, *.domain or *", flags.Into(&f.allowed, parseHostNames))
 	return f
