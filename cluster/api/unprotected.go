@@ -3,7 +3,9 @@ package api
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 
@@ -57,8 +59,10 @@ func (m *Master) findUnprotected(ctx context.Context) (found []*trouble.Trouble,
 		return nil, lookup.ErrSkipped
 	}
 	grantees, enforced, err := m.config.Grants.List(ctx)
-	if !enforced {
+	if err != nil {
 		return nil, err
+	} else if !enforced {
+		return m.exposedServices(ctx), nil
 	}
 	found = m.workloads.ExposedHosts(ctx, grantees)
 	report := func(daemon, remedy string) {
@@ -79,6 +83,24 @@ func (m *Master) findUnprotected(ctx context.Context) (found []*trouble.Trouble,
 		report("agent "+host, "upgrade it, add master to --http_authenticators, and set --authenticate_http_readonly and --authenticate_http_readwrite")
 	}
 	return found, nil
+}
+
+// exposedServices returns the services through which other machines can run commands without a credential.
+func (m *Master) exposedServices(ctx context.Context) (found []*trouble.Trouble) {
+	for _, one := range m.services.Find(nil) {
+		address, err := url.Parse(one.URL)
+		if err != nil || address.Hostname() == "localhost" || net.ParseIP(address.Hostname()).IsLoopback() {
+			continue
+		}
+		if one.Kind != "" && m.isOpen(ctx, one) {
+			found = append(found, &trouble.Trouble{
+				Kind: "unauthenticated", Key: one.Name + ": ", Next: text.ShellLine("troupe", "why", one.FrameworkID),
+				Text: fmt.Sprintf("anyone who reaches %s at %s can run commands without a credential; set its --http_credentials",
+					text.FirstLine(one.Name), address.Host),
+			})
+		}
+	}
+	return found
 }
 
 // isOpen reports whether a service responds to a client without credentials.

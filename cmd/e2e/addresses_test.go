@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -99,6 +100,22 @@ func TestListenOnAllAddressesByDefault(t *testing.T) {
 			return nil
 		})
 	}
+	runInside(t, "marathon", "--conf_dir=", "--work_dir="+dir+"/marathon", "--master=127.0.0.1:5050", "--hostname=10.7.0.1")
+	eventually(t, "each daemon is a critical problem", func() error {
+		var found struct{ Troubles []struct{ Kind, Text string } }
+		if err := askInside("127.0.0.1:5050", "/trouble?all=true", &found); err != nil {
+			return err
+		}
+		for _, port := range []string{":5050 ", ":5051 ", ":8080 "} {
+			reports := func(one struct{ Kind, Text string }) bool {
+				return one.Kind == "unauthenticated" && strings.Contains(one.Text, port)
+			}
+			if !slices.ContainsFunc(found.Troubles, reports) {
+				return fmt.Errorf("%+v", found)
+			}
+		}
+		return nil
+	})
 }
 
 // An agent that is restarted without a name server keeps its ID and hostname.

@@ -303,6 +303,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	finders := []finder{endingCertificates(options.TLS), options.unclearAddress, nearFileLimit, n.nearConnectionLimit, hangingDisk(config.WorkDir),
 		fillingDisks(usage.Largest, dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
 		n.tooOld.find, compareWithLeader(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
+	finders = append(finders, exposure(options.Place, options.MissingAuthentication))
 	if !options.Attended {
 		find, forget := frequentStarts(config.WorkDir, time.Now())
 		finders = append(finders, find)

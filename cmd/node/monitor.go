@@ -148,7 +148,7 @@ func keepStart(before, now []*trouble.Trouble) {
 func (f *front) finders() []finder {
 	finders := []finder{endingCertificates(f.options.TLS), f.options.unclearAddress, nearFileLimit, f.node.nearConnectionLimit, f.frequentLeaderChanges, f.rejected.find, f.missingServices, fullTemporary(os.TempDir())}
 	finders = append(finders, f.missingDataKey, f.unprotected, f.unreachableAPIs, f.node.restartedActors(kindMaster), f.node.unreachableAddress(f.options.Place))
-	finders = append(finders, f.node.tooOld.find)
+	finders = append(finders, f.node.tooOld.find, exposure(f.options.Place, f.options.MissingAuthentication))
 	if _, inZooKeeper := f.agreement.(*Election); !inZooKeeper && f.options.WorkDir != "" {
 		finders = append(finders, fullRegistry(f.options.WorkDir), fillingDisks(nil, f.options.WorkDir))
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"slices"
@@ -200,6 +201,10 @@ func (f *masterFlags) find(log zerolog.Logger, logFile string) (node.MasterOptio
 	}
 	options.Recording, options.API, options.Log = f.recording, api(f.set, logFile, unusedByMaster), log
 	options.Graphite = f.graphite
+	options.MissingAuthentication = flagsOff(map[string]bool{
+		"authenticate_agents": f.auth.agents, "authenticate_frameworks": f.auth.frameworks,
+		"authenticate_http_frameworks": f.auth.httpFrameworks, "authenticate_http_readwrite": f.auth.readWrite,
+	})
 	f.modules.warn(log, "")
 	options.AnyPeerAddress = cli.SwitchedOff(matchPeers)
 	return options, errors.Join(wrongElection, wrongPlace, f.auth.apply(&options, log))
@@ -234,6 +239,7 @@ func (f *agentFlags) find(log zerolog.Logger, logFile string) (node.AgentOptions
 	f.imageFlags.fill(&options)
 	f.dockerFlags.fill(&options, f.images)
 	options.Recording, options.API, options.Log = f.recording, api(f.set, logFile, unusedByAgent), log
+	options.MissingAuthentication = flagsOff(map[string]bool{"authenticate_http_readwrite": f.auth.readWrite})
 	f.modules.warn(log, f.loggerFlags.name, f.estimator, f.controller)
 	options.Graphite, options.AnyPeerAddress = f.graphite, cli.SwitchedOff(matchPeers)
 	var wrongRegistries error
@@ -243,6 +249,16 @@ func (f *agentFlags) find(log zerolog.Logger, logFile string) (node.AgentOptions
 	var wrongLogger error
 	options.Logger, wrongLogger = f.loggerFlags.apply()
 	return options, errors.Join(wrongPlace, wrongRegistries, wrongLogger, f.auth.apply(&options, log))
+}
+
+// flagsOff returns the flags whose values are false, sorted and with their dashes.
+func flagsOff(values map[string]bool) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if !values[name] {
+			names = append(names, "--"+name)
+		}
+	}
+	return names
 }
 
 // api returns the daemon's settings for /flags, /state and recordings.
