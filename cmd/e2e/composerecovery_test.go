@@ -517,7 +517,7 @@ func TestComposeFailureWithoutRestart(t *testing.T) {
 	const services = `volumes: {data: {}}, services: {db: {BASE, command: sleep 999, volumes: ["data:/data"]}%s}`
 	const tool = `, load: {BASE, restart: "no", command: "sh -c 'echo run >> /data/log; cat /data/input'", volumes: ["data:/data"]}`
 	p.succeeds("", "apply", p.with(services, ""))
-	p.fails("(?s)/shop/load: failed.*can't open", "apply", p.with(services, tool))
+	p.fails("(?s)/shop/load: failed.*can't open", "apply", p.with(services, tool), "--accept=second-writer:/shop/data")
 	p.fails("(?s)/shop/load: failed.*troupe app start /shop/load", "apply", p.with(services, tool))
 	p.succeeds("/shop/load +0/1 .*down: its restart policy", "app", "list")
 	p.succeeds("(?s)restart policy.*troupe app start /shop/load", "why", "shop/load")
@@ -582,7 +582,8 @@ func TestComposeStartOfFailingService(t *testing.T) {
 	const services = `volumes: {data: {}}, services: {db: {BASE, command: sleep 999, volumes: ["data:/data"]},
   job: {BASE, command: "test ! -e /data/ready", volumes: ["data:/data"]}%s}`
 	p.succeeds("", "apply", p.with(services, ""))
-	p.fails("/shop/web: failed", "apply", p.with(services, `, web: {BASE, command: "sh -c 'cat /data/ready && exec sleep 999'", volumes: ["data:/data"]}`))
+	p.fails("/shop/web: failed", "apply", "--accept=second-writer:/shop/data",
+		p.with(services, `, web: {BASE, command: "sh -c 'cat /data/ready && exec sleep 999'", volumes: ["data:/data"]}`))
 	p.fails("(?s)/shop/web: failed.*can't open", "app", "start", "shop/web")
 	p.fails("/shop/web: failed", "app", "start", "--group", "shop")
 	p.fails("/shop/web: failed", "app", "scale", "shop/web", "1")

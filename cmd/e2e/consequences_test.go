@@ -40,7 +40,8 @@ func writerApp(id, command, volume, more string) string {
 func harms() []harm {
 	database, renamed := writerApp("GROUP/db", "exec sleep 1000", `"name": "data"`, ""), writerApp("GROUP/db", "exec sleep 1000", `"name": "dada"`, "")
 	script := writerApp("GROUP/script", "exec tail -f /dev/null", `"name": "data"`, "")
-	members := writerApp("GROUP/db", "exec sleep 1000", `"name": "data"`, `"members": 2, "memberPolicy": {"shareHosts": true},`)
+	members := writerApp("GROUP/db", "exec sleep 1000", `"name": "data"`,
+		`"members": 2, "memberPolicy": {"shareHosts": true}, "networks": [{"mode": "host"}],`)
 	edit := func(button, definition string) func(*browser, func(string) string) string {
 		return func(b *browser, expand func(string) string) string {
 			b.press(button)

@@ -51,7 +51,7 @@ func TestVolumesAreDeletedOnFullDisk(t *testing.T) {
 	fill()
 	c.await("impeded", "agents")
 	c.fails("in use by /db", "volume", "delete", "data")
-	c.succeeds("", "app", "delete", "unnamed")
+	c.succeeds("", "app", "delete", "unnamed", "--yes")
 	eventually(t, "the volume without a name is deleted", func() error {
 		if len(volumes("unnamed*")) > 0 {
 			return os.ErrExist

@@ -593,7 +593,7 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 		b := openBrowser(t)
 		b.must("Page.navigate", map[string]any{"url": "http://" + e.master.address + "/#/apps/shop/admin"}, nil)
 		b.logIn("admin", "secret-of-admin")
-		b.awaitText("Canary: 5 requests, 0 errors (0.0%)")
+		b.awaitText("Traffic of the canary: 5 requests, 0 errors (0.0%)")
 	})
 
 	// An update that never starts doesn't open the running instances.

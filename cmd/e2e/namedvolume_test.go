@@ -315,9 +315,7 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 			t.Errorf("the dialog doesn't warn: %s", dialog)
 		}
 	})
-	if scaled := troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "app", "scale", "shop/own", "1"); !strings.Contains(scaled.stderr, "without the data in the orphaned volume "+name) {
-		t.Errorf("scaling doesn't warn: %+v", scaled)
-	}
+	c.accepts("without the data in the orphaned volume "+name, "app", "scale", "shop/own", "1")
 	c.await("app /shop/own: it runs without the data in its orphaned volume "+name, "trouble")
 	c.await("given back to its app, but not in use yet", "volume", "use", name+"@1")
 	c.await("doesn't use the volume on host(?s:.*)troupe app scale /shop/own 0", "trouble")

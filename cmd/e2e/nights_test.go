@@ -232,7 +232,7 @@ func TestTroubleJobs(t *testing.T) {
 		words      []string
 	}{
 		{`{"name": "backup", "command": "echo no such volume >&2; exit 4", "retries": 0}`, []string{"job backup has failed", "status 4", "status 4"}},
-		{`{"name": "fat", "command": "true", "cpus": 99}`, []string{"job fat is due but waiting", "not enough CPUs", "not enough cpus"}},
+		{`{"name": "fat", "command": "true", "cpus": 99}`, []string{"job fat is due but waiting", "not enough CPUs", "not enough CPUs"}},
 		{`{"name": "pinned", "command": "true", "cpus": 99, "constraints": [["hostname", "LIKE", ".*"]]}`, []string{"job pinned is due but waiting", "not enough CPUs on", "in total"}},
 	} {
 		name := strings.Split(job.definition, `"`)[3]

@@ -216,13 +216,13 @@ func TestRevisionsRollBackDatabase(t *testing.T) {
 	}
 	s := newRevisedShop(t, c, "shop")
 	p := s.commands
-	apply := func(build, name, directory string) {
+	apply := func(build, name, directory string, flags ...string) {
 		s.services = fmt.Sprintf(`%s: {image: %q, stop_signal: SIGKILL, command: sleep 1000, volumes: ["data:/data"], environment: [PGDATA=%s],
     healthcheck: {test: "true", ONCE}}`, name, s.image, directory)
-		p.succeeds("", "apply", "--prune", s.file(build, "good"))
+		p.succeeds("", append([]string{"apply", "--prune", s.file(build, "good")}, flags...)...)
 	}
 	apply("1", "db", "/data/a")
-	apply("1", "db", "/data/b")
+	apply("1", "db", "/data/b", "--accept=leave-data:/shop/db")
 	p.fails("(?s)/shop/db  is skipped, because it may start without its data in /data.*nothing was changed", "app", "rollback", "--group", "shop")
 
 	apply("2", "pg", "/data/b")

@@ -86,7 +86,8 @@ func (c *shared) testPages(t *testing.T) {
 	}
 	b.press("Log out")
 
-	logIn("ops", "secret")
+	b.logIn("ops", "secret")
+	b.awaitText("Live", "ops")
 	b.visit("#/access")
 	b.press("Grant access…")
 	b.fill("principal", "anne")
