@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
-	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/internal/lookup"
@@ -75,7 +74,7 @@ func (m *Master) findUnprotected(ctx context.Context) (found []*trouble.Trouble,
 		report("the leading master", "set --authenticate_http_readonly and --authenticate_http_readwrite")
 	}
 	for _, one := range m.services.Find(nil) {
-		if one.Kind != "" && m.isOpen(ctx, one) {
+		if one.Kind != "" && m.isOpen(ctx, one.URL) {
 			report(one.Name, "set --http_master_credentials")
 		}
 	}
@@ -87,16 +86,16 @@ func (m *Master) findUnprotected(ctx context.Context) (found []*trouble.Trouble,
 
 // exposedServices returns the services through which other machines can run commands without a credential.
 func (m *Master) exposedServices(ctx context.Context) (found []*trouble.Trouble) {
-	for _, one := range m.services.Find(nil) {
-		address, err := url.Parse(one.URL)
+	for _, fact := range m.view.ConnectedFrameworks() {
+		info := fact.Framework
+		address, err := url.Parse(info.GetWebuiUrl())
 		if err != nil || address.Hostname() == "localhost" || net.ParseIP(address.Hostname()).IsLoopback() {
 			continue
 		}
-		if one.Kind != "" && m.isOpen(ctx, one) {
+		if name := text.FirstLine(info.GetName()); m.services.KindOf(info) != "" && m.isOpen(ctx, info.GetWebuiUrl()) {
 			found = append(found, &trouble.Trouble{
-				Kind: "unauthenticated", Key: one.Name + ": ", Next: text.ShellLine("troupe", "why", one.FrameworkID),
-				Text: fmt.Sprintf("anyone who reaches %s at %s can run commands without a credential; set its --http_credentials",
-					text.FirstLine(one.Name), address.Host),
+				Kind: "unauthenticated", Key: name + ": ", Next: "troupe frameworks",
+				Text: fmt.Sprintf("anyone who reaches %s at %s can run commands without a credential; set its --http_credentials", name, address.Host),
 			})
 		}
 	}
@@ -104,8 +103,8 @@ func (m *Master) exposedServices(ctx context.Context) (found []*trouble.Trouble)
 }
 
 // isOpen reports whether a service responds to a client without credentials.
-func (m *Master) isOpen(ctx context.Context, one services.Service) bool {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(one.URL, "/")+"/metrics", nil)
+func (m *Master) isOpen(ctx context.Context, serviceURL string) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(serviceURL, "/")+"/metrics", nil)
 	if err != nil {
 		return false
 	}

@@ -279,7 +279,7 @@ func TestOutdatedPlanWithRemoval(t *testing.T) {
 		}
 	}
 	a.run(0, nil, "plan", "--prune", "--var=n=2", "--save="+filepath.Join(a.folder, "plan"), "after.yaml")
-	a.run(0, []string{"app /shop/old: removed"}, "apply", "plan", "--accept=delete-data:/shop/old")
+	a.run(0, []string{"app /shop/old: removed"}, "apply", "--accept=delete-data:/shop/old", "plan")
 }
 
 // Exported files describe exactly what runs.

@@ -53,7 +53,7 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("", "app", "run", "--file="+writeTemporary(t, []byte(`{"id": "/other/reader", "cmd": "sleep 999", "instances": 0,
 		"container": {"type": "MESOS", "volumes": [{"containerPath": "files", "mode": "RO", "persistent": {"name": "/shop/out"}}]}}`)))
 	p.succeeds("", "job", "run", "shop_report")
-	p.await("1 running", "job", "list")
+	p.await("shop_report .* running", "job", "list")
 
 	p.fails(`(?s)app /shop/web\n  job shop_report\n  history of /shop, with all earlier definitions\n  volume /shop/pages on .*secret shop/key\n  repository shop/tool.*keeps the volume /shop/out.*--purge needs --yes`,
 		"app", "delete", "--group", "shop", "--purge")

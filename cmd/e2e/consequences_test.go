@@ -66,11 +66,7 @@ func harms() []harm {
 	}, {
 		name: "shrunk", before: members, instances: 2, key: "lose-majority:GROUP/db", text: "removes the member db-1",
 		command: []string{"app", "scale", "GROUP/db", "1"}, request: `{"kind": "update", "definitions": [{"id": "GROUP/db", "instances": 1}]}`,
-		page: func(b *browser, _ func(string) string) string {
-			b.press("Scale…")
-			b.fill("instances", "1")
-			return "Scale"
-		},
+		page:    edit("Edit…", strings.Replace(members, `"members": 2`, `"members": 1`, 1)),
 		changed: `"members":1`,
 	}}
 }

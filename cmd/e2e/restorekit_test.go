@@ -353,7 +353,7 @@ func TestRepeatedRestoreKeepsHost(t *testing.T) {
 func changeVolume(t *testing.T, marathon *daemon, method, suffix, body string) {
 	request, _ := http.NewRequest(method, "http://"+marathon.address+"/v2/volumes/data"+suffix+"?online=true", strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set(calls.AcceptHeader, "delete-data:/data@1")
+	request.Header.Set(calls.AcceptHeader, "delete-data:/data,delete-data:/data@1")
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)

@@ -94,11 +94,12 @@ func (c *shared) testPages(t *testing.T) {
 	b.fill("group", "shop")
 	b.press("Grant")
 	b.awaitText("anne is now viewer of /shop.", "no credential for anne; check the spelling")
-	c.must(t, "ann", "token", "create", "hers", "--viewer=/shop")
 	b.pressIn("annadmin", "Revoke…")
 	b.press("Revoke")
-	b.awaitText("The tokens that ann has created stay valid: hers")
+	b.awaitText("The tokens that ann has created stay valid: ci, ")
 	b.fits("access-remarks", os.Getenv("PICTURES"))
+	c.must(t, "ops", "access", "grant", "ann", "admin", "/shop")
+	c.must(t, "ops", "access", "revoke", "anne", "/shop")
 }
 
 // The forms choose a group and a network with which a deployer's definitions are valid.

@@ -72,7 +72,7 @@ type API struct {
 	LogFile string
 	// Access restricts access to all endpoints; nil: there are no restrictions.
 	Access *access.Guard
-	// MissingAuthentication names the flags whose absence lets any client run commands. That is a problem unless the node listens on loopback.
+	// MissingAuthentication names the flags whose absence lets any client run commands. On loopback, that is no problem.
 	MissingAuthentication []string
 	// Graphite configures the server to which metrics are sent. Its Snapshot and Log are filled in. Without an address,
 	// no metrics are sent.
