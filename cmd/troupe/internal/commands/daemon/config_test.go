@@ -31,7 +31,7 @@ func TestConfigCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("work_dir: /a\nzk: zk://joe:s3cr3t@10.0.0.1:2181/mesos\nquorum: 2\n")
+	write("work_dir: /a\nzk: zk://joe:s3cr3t@10.0.0.1:2181/mesos\nquorum: 2\nip: 0.0.0.0\n")
 	if output, err := configCommand(t, "check", "master", "--config="+path); err != nil || output != "" {
 		t.Errorf("%v: %s", err, output)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // Whoever reaches a daemon without authentication can run commands as root. A daemon without an address in its flags therefore listens
@@ -58,11 +59,11 @@ func (f *listenFlags) recordAddress(log zerolog.Logger, workDir string) {
 	switch marker := filepath.Join(workDir, loopbackFile); {
 	case workDir == "":
 	case f.defaultsToLoopback():
-		err = os.WriteFile(marker, nil, 0o644)
+		err = durable.WriteFile(marker, nil, 0o644)
 	case f.ip == "" || isRemote(f.ip):
-		err = os.RemoveAll(marker)
+		err = durable.Remove(marker)
 	}
-	if err != nil {
+	if err != nil && !os.IsNotExist(err) {
 		log.Warn().Err(err).Msg("failed to record whether the daemon listens only on loopback")
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // jobSettings has an example for each mapped key of a service, except those that choose the image or that the loader resolves.
 const jobSettings = `command: [a]; entrypoint: [a]; environment: {A: b}; user: a; working_dir: /a; tty: true; init: true; labels: {a: b}
-	pull_policy: always; pull_policy: never; restart: "no"; scale: 0; scale: 2; stop_grace_period: 1s; stop_signal: SIGINT; depends_on: [web]
+	pull_policy: always; pull_policy: never; scale: 0; scale: 2; stop_grace_period: 1s; stop_signal: SIGINT; depends_on: [web]
 	healthcheck: {test: [CMD, a]}; cap_add: [NET_ADMIN]; cap_drop: [ALL]; privileged: true; security_opt: [no-new-privileges]; read_only: true
 	group_add: [a]; pid: host; ipc: host; devices: [/dev/fuse]; device_cgroup_rules: ["c 1:3 r"]; sysctls: {a.b: 1}; ulimits: {nofile: 9}
 	shm_size: 1m; tmpfs: [/a]; cpus: 2; cpuset: "0"; cpu_quota: 50000; cpu_period: 50000, cpu_quota: 50000; mem_limit: 1g; mem_reservation: 1g
@@ -22,7 +22,8 @@ const jobSettings = `command: [a]; entrypoint: [a]; environment: {A: b}; user: a
 	hostname: a; links: [web]; extra_hosts: ["a=10.0.0.1"]; dns: [10.0.0.1]; dns_opt: [rotate]; dns_search: [a]; expose: [80]; ports: ["80:80"]
 	volumes: ["data:/a"]; secrets: [key]; configs: [motd]; deploy: {mode: global}; deploy: {mode: global-job}
 	deploy: {replicas: 2}; deploy: {labels: {a: b}}; deploy: {update_config: {order: stop-first}}; deploy: {resources: {limits: {pids: 9}}}
-	deploy: {restart_policy: {condition: none}}; deploy: {restart_policy: {delay: 5s}}; deploy: {placement: {constraints: [node.hostname==a]}}
+	restart: on-failure; deploy: {restart_policy: {condition: on-failure}}
+	deploy: {restart_policy: {delay: 5s}}; deploy: {placement: {constraints: [node.hostname==a]}}
 	deploy: {placement: {preferences: [{spread: node.labels.a}]}}; deploy: {placement: {max_replicas_per_node: 1}}`
 
 // Each mapped key of a service changes its job in a field that Chronos knows, is refused, or is listed in the manual as having no effect.
