@@ -7,7 +7,7 @@ import (
 )
 
 // axeScript is installed by .ci/setup.
-const axeScript = "/usr/local/lib/troupe-axe-core@4.14.1/node_modules/axe-core/axe.min.js"
+const axeScript = "/usr/local/lib/troupe-axe-core@4.14.2/node_modules/axe-core/axe.min.js"
 
 // accessible checks the page with axe: all default rules with light colors, and the contrast with dark ones.
 func (b *browser) accessible(name string) {

@@ -9,7 +9,7 @@ import (
 )
 
 var example = map[string]string{
-	"go.mod":                  "module example.com/m\n\ngo 1.26\n",
+	"go.mod":                  "module example.com/m\n\ngo 1.27\n",
 	"docs/guide/start.md":     "",
 	"docs/other.md":           "",
 	"low/low.go":              "package low",
