@@ -37,15 +37,19 @@ func TestDaemonsDefaultToLoopback(t *testing.T) {
 	refused("may have listened on another address", "agent", "--master="+master.address)
 
 	// The state of a daemon that has only used the default is no obstacle.
-	master.args = slices.DeleteFunc(master.args, func(arg string) bool { return strings.HasPrefix(arg, "--ip=") })
-	master.args = append(master.args, "--work_dir="+filepath.Join(dir, "other"))
+	for _, d := range []*daemon{master, agent} {
+		d.args = slices.DeleteFunc(d.args, func(arg string) bool { return strings.HasPrefix(arg, "--ip=") })
+		d.args = append(d.args, "--work_dir="+filepath.Join(dir, "other-"+d.name))
+	}
 	for range 2 {
 		master.restart()
-		c.await("", "agents")
+		agent.restart()
+		c.await("active", "agents")
 		var state struct{ PID string }
 		if err := master.get("/state", &state); err != nil || state.PID != "master@"+master.address {
 			t.Errorf("the master advertises %s: %v", state.PID, err)
 		}
+		agent.kill(syscall.SIGTERM)
 		master.kill(syscall.SIGTERM)
 	}
 }

@@ -125,7 +125,8 @@ func (f *agentFlags) run(ctx context.Context, config []*string) error {
 		log.Info().Msg("stopping all tasks")
 		return node.StopTasks(ctx, options)
 	}
-	if err := f.checkFormerAddress(options.Agent.WorkDir, checkpoint.PreviousAgent(options.Agent.WorkDir) != nil); err != nil {
+	hasState := checkpoint.PreviousAgent(options.Agent.WorkDir).GetId() != nil
+	if err := f.checkFormerAddress(options.Agent.WorkDir, hasState); err != nil {
 		return err
 	}
 	agent, err := node.StartAgent(ctx, options)
