@@ -62,6 +62,9 @@ func TestKeysOfJobs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if never, err := translate(`restart: "no"`); err != nil || never != plain || !strings.Contains(plain, `"retries":0`) {
+		t.Errorf("a job must run once by default: %s; with restart no: %s, %v", plain, never, err)
+	}
 	covered := map[string]bool{"image": true, "build": true, "platform": true, "env_file": true, "label_file": true, "extends": true, "profiles": true}
 	for _, setting := range strings.FieldsFunc(jobSettings, func(r rune) bool { return r == ';' || r == '\n' }) {
 		setting = strings.TrimSpace(setting)
