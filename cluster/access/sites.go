@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/troupe-project/troupe/messages/calls"
 )
 
 // Sites keeps pages of other web sites from reading what a daemon shows without a credential. A browser sends their
@@ -36,11 +38,11 @@ func (g *Guard) RefuseOtherSites(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		foreignName := !g.Sites.isOwn(hostName(r.Host)) && !slices.Contains(probePaths, r.URL.Path)
-		if !foreignName && !g.Sites.isForeignScript(r) {
+		if r.Header.Get(calls.ProgramHeader) != "" || !foreignName && !g.Sites.isForeignScript(r) {
 			next.ServeHTTP(w, r)
 			return
 		}
-		// A page can send any header to its own site, and endpoints without authentication don't verify it.
+		// A page can send any credential to its own site, and endpoints without authentication don't verify it.
 		who, challenges := g.identify(authenticators, g.Prefix+string(ReadOnly), g.withSession(r))
 		if !who.IsZero() {
 			next.ServeHTTP(w, r)

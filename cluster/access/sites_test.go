@@ -28,6 +28,7 @@ func TestOtherSites(t *testing.T) {
 		{"HOST1.:5050", "/state", nil, 200, 200},
 		{"mesos.example.com", "/state", nil, 200, 200},
 		{"a.b.internal:443", "/state", nil, 200, 200},
+		{"other.example", "/state", []string{"Sec-Troupe-Program", "1"}, 200, 200},
 		{"other.example", "/health", nil, 200, 200},
 		{"other.example", "/redirect", nil, 200, 200},
 		{"other.example", "/health/../state", nil, 401, 403},

@@ -169,15 +169,21 @@ func (s *Scheduler) follow(e *pendingRequest, address, path string, header http.
 	return nil, fmt.Errorf("redirect loop between masters; the last one is %s", address)
 }
 
+// identify adds the headers that tell a master who sends a request.
+func (s *Scheduler) identify(request *http.Request) {
+	request.Header.Set(calls.ProgramHeader, "1")
+	if s.config.Principal != "" {
+		request.SetBasicAuth(s.config.Principal, s.config.Secret)
+	}
+}
+
 func (s *Scheduler) postTo(ctx context.Context, address, path string, header http.Header, body []byte) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.config.Scheme+"://"+address+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("master address %q: %w", address, err)
 	}
 	request.Header = header.Clone()
-	if s.config.Principal != "" {
-		request.SetBasicAuth(s.config.Principal, s.config.Secret)
-	}
+	s.identify(request)
 	response, err := s.http.Do(request)
 	if at, ok := errors.AsType[*net.OpError](err); err != nil && !(ok && at.Op == "dial") {
 		return nil, unansweredError{err}

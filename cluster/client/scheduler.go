@@ -378,9 +378,7 @@ func (s *Scheduler) explain(ctx context.Context, address, framework string) (rea
 	if err != nil {
 		return nil, err
 	}
-	if s.config.Principal != "" {
-		request.SetBasicAuth(s.config.Principal, s.config.Secret)
-	}
+	s.identify(request)
 	response, err := s.http.Do(request)
 	if err != nil {
 		return nil, err

@@ -120,6 +120,7 @@ func (c Client) request(ctx context.Context, method, path string, body any) (req
 	if section, hasSize := body.(*io.SectionReader); hasSize {
 		request.ContentLength = section.Size()
 	}
+	header.Set(calls.ProgramHeader, "1")
 	maps.Copy(header, c.Header)
 	request.Header = header
 	return request, nil

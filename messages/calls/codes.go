@@ -8,6 +8,10 @@ const CodeHeader = "Troupe-Code"
 // of Marathon do so only if the request has this header.
 const AcceptHeader = "Troupe-Accept"
 
+// ProgramHeader says that a request doesn't come from a web page, so that a daemon answers it under any host name. Browsers don't let
+// pages set a header whose name begins with Sec-.
+const ProgramHeader = "Sec-Troupe-Program"
+
 // Codes of refusals. Other refusals have the name of their HTTP status, such as conflict or bad_request.
 const (
 	// CodeNoLeader means that no master leads. The request had no effect.
