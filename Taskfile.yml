@@ -1,5 +1,5 @@
 # The development tasks of this repository. If Task is not installed, run:
-#   go run github.com/go-task/task/v3/cmd/task@v3.55.0 --list
+#   go run github.com/go-task/task/v3/cmd/task@v3.54.0 --list
 version: '3'
 
 # The build cache depends on these settings: with different ones, such as -trimpath for one of the tasks, Go compiles

@@ -21,7 +21,7 @@ import (
 )
 
 // nfpm creates packages. It is run as a separate program because of its many dependencies.
-const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2"
+const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
 
 func main() {
 	dir := flag.String("dir", "dist", "output directory")
