@@ -28,7 +28,7 @@ func TestInvalidCommandLines(t *testing.T) {
 		"master --work_dir=/x --registry_gc_interval=0secs":                           "must be greater than zero",
 		"master --work_dir=/x --registry_store_timeout=0secs":                         "must be greater than zero",
 		"master --work_dir=/x --zk=zk://a/b":                                          "is required with --zk",
-		"master --masters=a,b":                                                        `expected host:port, got "a"; list all masters`,
+		"master --ip=127.0.0.1 --masters=a,b":                                         `expected host:port, got "a"; list all masters`,
 		"master --work_dir=/nowhere --ip=127.0.0.1 --masters=127.0.0.1:1,127.0.0.1:2": "does not list this master",
 		"master --masters=a:1 --zk=zk://a/b --quorum=1":                               "flags --masters and --zk can't be used together",
 		"master --masters=a:1 --registry=in_memory":                                   "requires a persistent state",
