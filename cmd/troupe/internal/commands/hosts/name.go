@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/clienttoken"
@@ -37,7 +36,7 @@ func (a *addition) selectByName(isNew bool) (bool, error) {
 	members := where(a.machines, func(m *machine) bool { return !m.isNew() })
 	switch {
 	case contexts.Contexts[a.name] == nil:
-		a.given["master.cluster"] = strconv.Quote(a.name)
+		a.given["master.cluster"] = a.name
 		return true, nil
 	case len(members) == 0 && !isNew:
 		a.selection = []string{"--context=" + a.name}
