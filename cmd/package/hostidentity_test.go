@@ -109,7 +109,8 @@ func TestLostHostsAreReplaced(t *testing.T) {
 
 	second.IP("link set eth0 down")
 	l.awaitOutput("troupe host list", "^host2 .* is missing +unreachable")
-	l.must("troupe host remove host2 --lost")
+	l.refused("troupe host remove host2 --lost", 5, "the volume /data (the only copy) is left behind")
+	l.must("troupe host remove host2 --lost --accept=leave-data:/data")
 	second.MustRun(runs)
 	second.IP("link set eth0 up")
 	second.Await("! " + runs + " && [ $(systemctl is-active troupe-agent) = inactive ]")
