@@ -316,7 +316,7 @@ func TestKitStopsTasksOfReplacedCluster(t *testing.T) {
 		return errorUnless(!strings.Contains(list, "\n/data "), list)
 	})
 	c.run(0, "", "volume restore data --empty")
-	c.run(0, "", "apply --yes db.yaml")
+	c.run(0, "", "apply --accept=leave-data:/data db.yaml")
 	c.awaitMatch("snapshot create data", "of /data")
 	c.run(0, "", "volume restore data --snapshot=latest", "may have begun empty")
 }
