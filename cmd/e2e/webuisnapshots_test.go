@@ -56,7 +56,8 @@ func TestWebUISnapshots(t *testing.T) {
 	c.succeeds("", "apply", "--yes", writeTemporary(t, []byte(`{"id": "/lab/db", "cmd": "touch tables/rows log/rows; exec sleep 1000", "mem": 32, "portDefinitions": [],
 		`+startedOnce+`, "container": {"volumes": [
 			{"containerPath": "tables", "persistent": {"name": "tables"}}, {"containerPath": "log", "persistent": {"name": "log", "backup": {"off": true}}}]}}`)))
-	c.succeeds("", "apply", "--yes", writeTemporary(t, []byte(`{"id": "/lab/archiver", "cmd": "true", "instances": 0, "container": {"volumes": [
+	c.succeeds("", "apply", "--accept=second-writer:/lab/log", writeTemporary(t, []byte(`{"id": "/lab/archiver", "cmd": "true",
+		"instances": 0, "container": {"volumes": [
 		{"containerPath": "log", "persistent": {"name": "log"}}, {"containerPath": "archive", "persistent": {"name": "archive"}}]}}`)))
 	c.await(`(?s)("lastUsedAt": "2.*){4}`, "volume", "list", "-o", "json")
 	c.await("of /lab/tables ", "snapshot", "create", "lab/tables")
