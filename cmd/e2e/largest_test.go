@@ -52,6 +52,7 @@ func largestRequests() map[string][]largeRequest {
 			"environmentVariables": [{"name": "TROUPE_GROUP", "value": "/shop"}]}`
 	}
 	const yearly = `"schedule": "0 0 1 1 *"`
+	small := fmt.Sprintf(confinedJob, "small", "/shop")
 	manyParts := `{"id": "/shop/parts-NUMBER", "instances": 0, "container": {"docker": {"image": "a"}}, "networks": [{"mode": "container/bridge"}],
 		"args": [` + strings.Repeat(`"",`, 15_000) + `""]}`
 	return map[string][]largeRequest{
@@ -76,6 +77,7 @@ func largestRequests() map[string][]largeRequest {
 		"/job":          {{"PUT", "/small?arguments=" + padding(8<<10), ""}, {"PUT", "/success/small", ""}},
 		"/plan":         {{"POST", "", "[" + job("a", yearly) + "," + job("b", yearly) + "," + job("c", yearly) + "]"}},
 		"/revisions":    {{"PUT", "/shop?key=2026-01-01T00:00:00.000Z", `{"jobs": [` + job("a", yearly) + "," + job("b", yearly) + "," + job("c", yearly) + "]}"}},
+		"/edit":         {{"POST", "", `{"base": ` + small + `, "job": {"description": "` + padding(nearLimit) + `", ` + small[1:] + "}"}},
 		"/task":         {{"DELETE", "/kill/small", ""}},
 		"/api/v1":       {{"POST", "", `{"type": "GET_STATE"` + strings.Repeat(" ", 255<<10) + `}`}},
 		"/v2":           {{"POST", "/shop/web/blobs/uploads/", padding(1 << 20)}},
