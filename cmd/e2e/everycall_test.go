@@ -150,7 +150,8 @@ func TestStreamsOfContainers(t *testing.T) {
 				t.Errorf("the session continues: %q, %v", got, err)
 			}
 			task := open(&agentv1.Call{Type: agentv1.Call_ATTACH_CONTAINER_OUTPUT.Enum(), AttachContainerOutput: &agentv1.Call_AttachContainerOutput{ContainerId: id.Parent}})
-			if got, err := hear(media, task); got != "it runs\n" || err != nil {
+			// A record has all lines that the task has written since the agent last read its output.
+			if got, err := hear(media, task); got == "" || strings.ReplaceAll(got, "it runs\n", "") != "" || err != nil {
 				t.Errorf("output of the task: %q, %v", got, err)
 			}
 		})
