@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
-var soakDuration = flag.Duration("soak", 0, "duration of TestSoak; 0: skip it")
+var soakDuration = flag.Duration("soak", 0, "minimum duration of TestSoak, which has at least 32 rounds; 0: skip it")
 
 // The application of TestApplication runs for a long time. Each round has deployments, jobs, a snapshot and a random fault. No
 // acknowledged row is lost, and the first host doesn't use more and more resources. Its disk is small, and its daemons never
@@ -42,7 +42,7 @@ func TestSoak(t *testing.T) {
 	a.step("fill the history and the disk", noneFails, func() { wiki.deploy(rememberedVersions) })
 
 	samples := map[string][]int{}
-	for round, began := 1, time.Now(); time.Since(began) < *soakDuration; round++ {
+	for round, began := 1, time.Now(); round <= minSamples || time.Since(began) < *soakDuration; round++ {
 		a.step(fmt.Sprint("round ", round), noneFails, func() {
 			wiki.deploy(deploymentsPerFile)
 			a.doRoutineWork(strconv.Itoa(round%2 + 1))
@@ -62,12 +62,9 @@ func TestSoak(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(samples)) {
 		t.Log(name, samples[name])
-		if len(samples[name]) >= minSamples && name != logSize && keepsGrowing(samples[name]) {
+		if name != logSize && keepsGrowing(samples[name]) {
 			t.Errorf("the %s keeps growing", name)
 		}
-	}
-	if rounds := len(samples[logSize]); rounds < minSamples {
-		t.Errorf("%d rounds are too few to detect growth; raise -soak", rounds)
 	}
 }
 
