@@ -67,7 +67,20 @@ func TestComposePreview(t *testing.T) {
 	if !p.backupContains("nightly") {
 		t.Error("the backup lacks the remaining job")
 	}
-	p.succeeds("job shop-pr-1_report keeps its schedule", "app", "stop", "--group", "shop-pr-1")
+	preview := []string{"--group=shop-pr-1", file("sleep 999", schedule)}
+	for _, start := range [][]string{
+		{"app", "start", "--group", "shop-pr-1"}, {"app", "restart", "--group", "shop-pr-1"}, append([]string{"apply", "--instances=file"}, preview...),
+	} {
+		p.succeeds("job shop-pr-1_report: paused", "app", "stop", "--group", "shop-pr-1")
+		p.succeeds("", append([]string{"apply"}, preview...)...)
+		p.succeeds("shop-pr-1_report +- +paused", "job", "list")
+		p.succeeds("job shop-pr-1_report: resumed", start...)
+		p.succeeds("shop-pr-1_report .* idle", "job", "list")
+	}
+	p.succeeds("", "job", "add", "lonely", "--group=/solo", "--schedule=@yearly", "--command=true")
+	p.succeeds("^job lonely: paused\n$", "app", "stop", "--group", "solo")
+	p.succeeds("^job lonely: deleted\n$", "app", "delete", "--group", "solo")
+	p.fails("the group /solo doesn't exist", "app", "delete", "--group", "solo")
 	p.succeeds("job shop-pr-1_report: deleted", "app", "delete", "--group", "shop-pr-1", "--purge", "--yes")
 	for _, kind := range []string{"app", "job", "volume", "secret"} {
 		p.succeeds("^$", kind, "list", "-o", "name")

@@ -67,7 +67,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{nobody, nobody}:               "/v2/routes",
 	},
 	access.ChronosEndpoints: {
-		{groupViewers, groupDeployers}: "/calendar /dependency /edit /graph /history /iso8601 /job /jobs /overview /plan /revisions /runs /schedule /stats /task",
+		{groupViewers, groupDeployers}: "/calendar /dependency /edit /graph /group /history /iso8601 /job /jobs /overview /plan /revisions /runs /schedule /stats /task",
 		{rootViewers, rootAdmins}:      "/leader /metrics",
 	},
 }
@@ -160,6 +160,8 @@ func (c *shared) testRoutes(t *testing.T) {
 			levels := levelsOf(group, route)
 			if strings.HasSuffix(route, "/revisions") || strings.HasSuffix(route, "/history") { // Without a project, the path means the group /.
 				route += "/shop"
+			} else if strings.HasSuffix(route, "/group") { // The jobs of /shop must stay.
+				route += "/shop/none"
 			}
 			for _, port := range c.ports(service) {
 				c.try(t, levels.reads, "GET", port+route+query, "")

@@ -90,7 +90,7 @@ func largestRequests() map[string][]largeRequest {
 		"/snapshots": {},
 		// Deployers can't apply pods. Deployments result from the changes above.
 		"/v2/pods": {}, "/v2/deployments": {}, "/v2/queue": {}, "/v2/events": {}, "/v2/info": {}, "/v2/plugins": {}, "/v2/overview": {}, "/v2/revisions": {},
-		"/v2/history": {}, "/history": {},
+		"/v2/history": {}, "/history": {}, "/group": {},
 		"/calendar": {}, "/graph": {}, "/jobs": {}, "/overview": {}, "/runs": {}, "/schedule": {}, "/stats": {},
 	}
 }

@@ -100,7 +100,7 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.fails("job dump no longer writes to the volume data\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "dada")))
 	c.succeeds("job dump: changed", "apply", "--accept=leave-data:dump", "--accept=second-writer:/shop/dada", writeTemporary(t, fmt.Appendf(nil, dump, "dada")))
 	c.succeeds("", "secret", "set", "shop/password", "--file="+writeTemporary(t, []byte("value")))
-	c.succeeds("(?s)volume /shop/data stays.*job dump stays.*secret shop/password stays", "app", "delete", "--group", "shop")
+	c.succeeds("(?s)job dump: deleted.*volume /shop/data stays.*secret shop/password stays", "app", "delete", "--group", "shop")
 
 	// A saved plan doesn't start an app without the data that it was to get.
 	c.succeeds("", "plan", "--save="+plan, group("data", "db"))

@@ -23,6 +23,57 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ChangeGroup_Action int32
+
+const (
+	// Only manual runs start. Active runs continue.
+	ChangeGroup_PAUSE ChangeGroup_Action = 0
+	// The runs that were due during the pause are skipped.
+	ChangeGroup_RESUME ChangeGroup_Action = 1
+	ChangeGroup_DELETE ChangeGroup_Action = 2
+)
+
+// Enum value maps for ChangeGroup_Action.
+var (
+	ChangeGroup_Action_name = map[int32]string{
+		0: "PAUSE",
+		1: "RESUME",
+		2: "DELETE",
+	}
+	ChangeGroup_Action_value = map[string]int32{
+		"PAUSE":  0,
+		"RESUME": 1,
+		"DELETE": 2,
+	}
+)
+
+func (x ChangeGroup_Action) Enum() *ChangeGroup_Action {
+	p := new(ChangeGroup_Action)
+	*p = x
+	return p
+}
+
+func (x ChangeGroup_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeGroup_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_chronos_call_proto_enumTypes[0].Descriptor()
+}
+
+func (ChangeGroup_Action) Type() protoreflect.EnumType {
+	return &file_chronos_call_proto_enumTypes[0]
+}
+
+func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeGroup_Action.Descriptor instead.
+func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
+	return file_chronos_call_proto_rawDescGZIP(), []int{7, 0}
+}
+
 type Refused struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// HTTP status code.
@@ -416,6 +467,121 @@ func (x *DeleteJob) GetCaller() *local.Caller {
 	return nil
 }
 
+// Changes all jobs of a group and its subgroups, or none. Response: GroupChanged.
+type ChangeGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	Action        ChangeGroup_Action     `protobuf:"varint,2,opt,name=action,enum=troupe.chronos.ChangeGroup_Action" json:"action,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeGroup) Reset() {
+	*x = ChangeGroup{}
+	mi := &file_chronos_call_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeGroup) ProtoMessage() {}
+
+func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_chronos_call_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
+func (*ChangeGroup) Descriptor() ([]byte, []int) {
+	return file_chronos_call_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ChangeGroup) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ChangeGroup) GetAction() ChangeGroup_Action {
+	if x != nil {
+		return x.Action
+	}
+	return ChangeGroup_PAUSE
+}
+
+func (x *ChangeGroup) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+type GroupChanged struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The changed jobs. Pausing and resuming has no effect on disabled ones, which are omitted.
+	Jobs []string `protobuf:"bytes,1,rep,name=jobs" json:"jobs,omitempty"`
+	// After PAUSE: the jobs with an active run.
+	Running       []string `protobuf:"bytes,2,rep,name=running" json:"running,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupChanged) Reset() {
+	*x = GroupChanged{}
+	mi := &file_chronos_call_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupChanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupChanged) ProtoMessage() {}
+
+func (x *GroupChanged) ProtoReflect() protoreflect.Message {
+	mi := &file_chronos_call_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupChanged.ProtoReflect.Descriptor instead.
+func (*GroupChanged) Descriptor() ([]byte, []int) {
+	return file_chronos_call_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *GroupChanged) GetJobs() []string {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *GroupChanged) GetRunning() []string {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
 // Response: JobsFound, ordered by name.
 type FindJobs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -428,7 +594,7 @@ type FindJobs struct {
 
 func (x *FindJobs) Reset() {
 	*x = FindJobs{}
-	mi := &file_chronos_call_proto_msgTypes[7]
+	mi := &file_chronos_call_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -440,7 +606,7 @@ func (x *FindJobs) String() string {
 func (*FindJobs) ProtoMessage() {}
 
 func (x *FindJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[7]
+	mi := &file_chronos_call_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -453,7 +619,7 @@ func (x *FindJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindJobs.ProtoReflect.Descriptor instead.
 func (*FindJobs) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{7}
+	return file_chronos_call_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FindJobs) GetName() string {
@@ -481,7 +647,7 @@ type JobsFound struct {
 
 func (x *JobsFound) Reset() {
 	*x = JobsFound{}
-	mi := &file_chronos_call_proto_msgTypes[8]
+	mi := &file_chronos_call_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +659,7 @@ func (x *JobsFound) String() string {
 func (*JobsFound) ProtoMessage() {}
 
 func (x *JobsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[8]
+	mi := &file_chronos_call_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +672,7 @@ func (x *JobsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobsFound.ProtoReflect.Descriptor instead.
 func (*JobsFound) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{8}
+	return file_chronos_call_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JobsFound) GetJobs() []*JobStatus {
@@ -549,7 +715,7 @@ type JobStatus struct {
 	Obstacle string `protobuf:"bytes,13,opt,name=obstacle" json:"obstacle,omitempty"`
 	// The hosts to which volumes or constraints limit a queued job, as far as they are known.
 	Hosts []string `protobuf:"bytes,14,rep,name=hosts" json:"hosts,omitempty"`
-	// running, waiting, retrying, finished, disabled or idle
+	// running, waiting, retrying, finished, disabled, paused or idle
 	State string `protobuf:"bytes,15,opt,name=state" json:"state,omitempty"`
 	// The most important first.
 	Reasons       []*reason.Reason `protobuf:"bytes,16,rep,name=reasons" json:"reasons,omitempty"`
@@ -559,7 +725,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_chronos_call_proto_msgTypes[9]
+	mi := &file_chronos_call_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -571,7 +737,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[9]
+	mi := &file_chronos_call_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -584,7 +750,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{9}
+	return file_chronos_call_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JobStatus) GetJob() *Job {
@@ -711,7 +877,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_chronos_call_proto_msgTypes[10]
+	mi := &file_chronos_call_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +889,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[10]
+	mi := &file_chronos_call_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +902,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{10}
+	return file_chronos_call_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RunJob) GetName() string {
@@ -771,7 +937,7 @@ type MarkSuccess struct {
 
 func (x *MarkSuccess) Reset() {
 	*x = MarkSuccess{}
-	mi := &file_chronos_call_proto_msgTypes[11]
+	mi := &file_chronos_call_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +949,7 @@ func (x *MarkSuccess) String() string {
 func (*MarkSuccess) ProtoMessage() {}
 
 func (x *MarkSuccess) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[11]
+	mi := &file_chronos_call_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +962,7 @@ func (x *MarkSuccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSuccess.ProtoReflect.Descriptor instead.
 func (*MarkSuccess) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{11}
+	return file_chronos_call_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MarkSuccess) GetName() string {
@@ -824,7 +990,7 @@ type KillRuns struct {
 
 func (x *KillRuns) Reset() {
 	*x = KillRuns{}
-	mi := &file_chronos_call_proto_msgTypes[12]
+	mi := &file_chronos_call_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -836,7 +1002,7 @@ func (x *KillRuns) String() string {
 func (*KillRuns) ProtoMessage() {}
 
 func (x *KillRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[12]
+	mi := &file_chronos_call_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -849,7 +1015,7 @@ func (x *KillRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillRuns.ProtoReflect.Descriptor instead.
 func (*KillRuns) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{12}
+	return file_chronos_call_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KillRuns) GetName() string {
@@ -879,7 +1045,7 @@ type AddProgress struct {
 
 func (x *AddProgress) Reset() {
 	*x = AddProgress{}
-	mi := &file_chronos_call_proto_msgTypes[13]
+	mi := &file_chronos_call_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +1057,7 @@ func (x *AddProgress) String() string {
 func (*AddProgress) ProtoMessage() {}
 
 func (x *AddProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[13]
+	mi := &file_chronos_call_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +1070,7 @@ func (x *AddProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddProgress.ProtoReflect.Descriptor instead.
 func (*AddProgress) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{13}
+	return file_chronos_call_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AddProgress) GetName() string {
@@ -945,7 +1111,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_chronos_call_proto_msgTypes[14]
+	mi := &file_chronos_call_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1123,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[14]
+	mi := &file_chronos_call_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1136,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{14}
+	return file_chronos_call_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Progress) GetNumAdditionalElementsProcessed() int64 {
@@ -989,7 +1155,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_chronos_call_proto_msgTypes[15]
+	mi := &file_chronos_call_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1167,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[15]
+	mi := &file_chronos_call_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1180,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{15}
+	return file_chronos_call_proto_rawDescGZIP(), []int{17}
 }
 
 // Values by metric name without prefix.
@@ -1029,7 +1195,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_chronos_call_proto_msgTypes[16]
+	mi := &file_chronos_call_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1207,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[16]
+	mi := &file_chronos_call_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1220,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{16}
+	return file_chronos_call_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -1083,7 +1249,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_chronos_call_proto_msgTypes[17]
+	mi := &file_chronos_call_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1261,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[17]
+	mi := &file_chronos_call_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1274,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{17}
+	return file_chronos_call_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Notice) GetJob() *Job {
@@ -1143,7 +1309,7 @@ type JobsDue struct {
 
 func (x *JobsDue) Reset() {
 	*x = JobsDue{}
-	mi := &file_chronos_call_proto_msgTypes[18]
+	mi := &file_chronos_call_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1321,7 @@ func (x *JobsDue) String() string {
 func (*JobsDue) ProtoMessage() {}
 
 func (x *JobsDue) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[18]
+	mi := &file_chronos_call_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1334,7 @@ func (x *JobsDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobsDue.ProtoReflect.Descriptor instead.
 func (*JobsDue) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{18}
+	return file_chronos_call_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobsDue) GetTimer() uint64 {
@@ -1187,7 +1353,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_chronos_call_proto_msgTypes[19]
+	mi := &file_chronos_call_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1365,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[19]
+	mi := &file_chronos_call_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1378,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{19}
+	return file_chronos_call_proto_rawDescGZIP(), []int{21}
 }
 
 // The master has had time to report runs of a previous scheduler.
@@ -1224,7 +1390,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_chronos_call_proto_msgTypes[20]
+	mi := &file_chronos_call_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1402,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[20]
+	mi := &file_chronos_call_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1415,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{20}
+	return file_chronos_call_proto_rawDescGZIP(), []int{22}
 }
 
 // Check for problems.
@@ -1261,7 +1427,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_chronos_call_proto_msgTypes[21]
+	mi := &file_chronos_call_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1439,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[21]
+	mi := &file_chronos_call_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1452,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{21}
+	return file_chronos_call_proto_rawDescGZIP(), []int{23}
 }
 
 // Retry killing runs.
@@ -1299,7 +1465,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_chronos_call_proto_msgTypes[22]
+	mi := &file_chronos_call_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1477,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_call_proto_msgTypes[22]
+	mi := &file_chronos_call_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1490,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_chronos_call_proto_rawDescGZIP(), []int{22}
+	return file_chronos_call_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -1362,7 +1528,20 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\arefused\x18\x04 \x01(\tR\arefused\"M\n" +
 	"\tDeleteJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"L\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xba\x01\n" +
+	"\vChangeGroup\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12:\n" +
+	"\x06action\x18\x02 \x01(\x0e2\".troupe.chronos.ChangeGroup.ActionR\x06action\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"+\n" +
+	"\x06Action\x12\t\n" +
+	"\x05PAUSE\x10\x00\x12\n" +
+	"\n" +
+	"\x06RESUME\x10\x01\x12\n" +
+	"\n" +
+	"\x06DELETE\x10\x02\"<\n" +
+	"\fGroupChanged\x12\x12\n" +
+	"\x04jobs\x18\x01 \x03(\tR\x04jobs\x12\x18\n" +
+	"\arunning\x18\x02 \x03(\tR\arunning\"L\n" +
 	"\bFindJobs\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"]\n" +
@@ -1438,66 +1617,72 @@ func file_chronos_call_proto_rawDescGZIP() []byte {
 	return file_chronos_call_proto_rawDescData
 }
 
-var file_chronos_call_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_chronos_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_chronos_call_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_chronos_call_proto_goTypes = []any{
-	(*Refused)(nil),       // 0: troupe.chronos.Refused
-	(*Done)(nil),          // 1: troupe.chronos.Done
-	(*PutJob)(nil),        // 2: troupe.chronos.PutJob
-	(*PlanJobs)(nil),      // 3: troupe.chronos.PlanJobs
-	(*JobsPlanned)(nil),   // 4: troupe.chronos.JobsPlanned
-	(*PlannedJob)(nil),    // 5: troupe.chronos.PlannedJob
-	(*DeleteJob)(nil),     // 6: troupe.chronos.DeleteJob
-	(*FindJobs)(nil),      // 7: troupe.chronos.FindJobs
-	(*JobsFound)(nil),     // 8: troupe.chronos.JobsFound
-	(*JobStatus)(nil),     // 9: troupe.chronos.JobStatus
-	(*RunJob)(nil),        // 10: troupe.chronos.RunJob
-	(*MarkSuccess)(nil),   // 11: troupe.chronos.MarkSuccess
-	(*KillRuns)(nil),      // 12: troupe.chronos.KillRuns
-	(*AddProgress)(nil),   // 13: troupe.chronos.AddProgress
-	(*Progress)(nil),      // 14: troupe.chronos.Progress
-	(*FindMetrics)(nil),   // 15: troupe.chronos.FindMetrics
-	(*MetricsFound)(nil),  // 16: troupe.chronos.MetricsFound
-	(*Notice)(nil),        // 17: troupe.chronos.Notice
-	(*JobsDue)(nil),       // 18: troupe.chronos.JobsDue
-	(*AskDue)(nil),        // 19: troupe.chronos.AskDue
-	(*LaunchDue)(nil),     // 20: troupe.chronos.LaunchDue
-	(*TroublesDue)(nil),   // 21: troupe.chronos.TroublesDue
-	(*KillDue)(nil),       // 22: troupe.chronos.KillDue
-	nil,                   // 23: troupe.chronos.MetricsFound.GaugesEntry
-	nil,                   // 24: troupe.chronos.MetricsFound.CountersEntry
-	(*Job)(nil),           // 25: troupe.chronos.Job
-	(*local.Caller)(nil),  // 26: troupe.local.Caller
-	(*Run)(nil),           // 27: troupe.chronos.Run
-	(*reason.Reason)(nil), // 28: troupe.reason.Reason
+	(ChangeGroup_Action)(0), // 0: troupe.chronos.ChangeGroup.Action
+	(*Refused)(nil),         // 1: troupe.chronos.Refused
+	(*Done)(nil),            // 2: troupe.chronos.Done
+	(*PutJob)(nil),          // 3: troupe.chronos.PutJob
+	(*PlanJobs)(nil),        // 4: troupe.chronos.PlanJobs
+	(*JobsPlanned)(nil),     // 5: troupe.chronos.JobsPlanned
+	(*PlannedJob)(nil),      // 6: troupe.chronos.PlannedJob
+	(*DeleteJob)(nil),       // 7: troupe.chronos.DeleteJob
+	(*ChangeGroup)(nil),     // 8: troupe.chronos.ChangeGroup
+	(*GroupChanged)(nil),    // 9: troupe.chronos.GroupChanged
+	(*FindJobs)(nil),        // 10: troupe.chronos.FindJobs
+	(*JobsFound)(nil),       // 11: troupe.chronos.JobsFound
+	(*JobStatus)(nil),       // 12: troupe.chronos.JobStatus
+	(*RunJob)(nil),          // 13: troupe.chronos.RunJob
+	(*MarkSuccess)(nil),     // 14: troupe.chronos.MarkSuccess
+	(*KillRuns)(nil),        // 15: troupe.chronos.KillRuns
+	(*AddProgress)(nil),     // 16: troupe.chronos.AddProgress
+	(*Progress)(nil),        // 17: troupe.chronos.Progress
+	(*FindMetrics)(nil),     // 18: troupe.chronos.FindMetrics
+	(*MetricsFound)(nil),    // 19: troupe.chronos.MetricsFound
+	(*Notice)(nil),          // 20: troupe.chronos.Notice
+	(*JobsDue)(nil),         // 21: troupe.chronos.JobsDue
+	(*AskDue)(nil),          // 22: troupe.chronos.AskDue
+	(*LaunchDue)(nil),       // 23: troupe.chronos.LaunchDue
+	(*TroublesDue)(nil),     // 24: troupe.chronos.TroublesDue
+	(*KillDue)(nil),         // 25: troupe.chronos.KillDue
+	nil,                     // 26: troupe.chronos.MetricsFound.GaugesEntry
+	nil,                     // 27: troupe.chronos.MetricsFound.CountersEntry
+	(*Job)(nil),             // 28: troupe.chronos.Job
+	(*local.Caller)(nil),    // 29: troupe.local.Caller
+	(*Run)(nil),             // 30: troupe.chronos.Run
+	(*reason.Reason)(nil),   // 31: troupe.reason.Reason
 }
 var file_chronos_call_proto_depIdxs = []int32{
-	25, // 0: troupe.chronos.PutJob.job:type_name -> troupe.chronos.Job
-	25, // 1: troupe.chronos.PutJob.base:type_name -> troupe.chronos.Job
-	26, // 2: troupe.chronos.PutJob.caller:type_name -> troupe.local.Caller
-	2,  // 3: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
-	26, // 4: troupe.chronos.PlanJobs.caller:type_name -> troupe.local.Caller
-	5,  // 5: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
-	25, // 6: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
-	25, // 7: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
-	26, // 8: troupe.chronos.DeleteJob.caller:type_name -> troupe.local.Caller
-	26, // 9: troupe.chronos.FindJobs.caller:type_name -> troupe.local.Caller
-	9,  // 10: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
-	25, // 11: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
-	27, // 12: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
-	27, // 13: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
-	28, // 14: troupe.chronos.JobStatus.reasons:type_name -> troupe.reason.Reason
-	26, // 15: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
-	26, // 16: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
-	26, // 17: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
-	26, // 18: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
-	23, // 19: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
-	24, // 20: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
-	25, // 21: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	28, // 0: troupe.chronos.PutJob.job:type_name -> troupe.chronos.Job
+	28, // 1: troupe.chronos.PutJob.base:type_name -> troupe.chronos.Job
+	29, // 2: troupe.chronos.PutJob.caller:type_name -> troupe.local.Caller
+	3,  // 3: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
+	29, // 4: troupe.chronos.PlanJobs.caller:type_name -> troupe.local.Caller
+	6,  // 5: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
+	28, // 6: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
+	28, // 7: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
+	29, // 8: troupe.chronos.DeleteJob.caller:type_name -> troupe.local.Caller
+	0,  // 9: troupe.chronos.ChangeGroup.action:type_name -> troupe.chronos.ChangeGroup.Action
+	29, // 10: troupe.chronos.ChangeGroup.caller:type_name -> troupe.local.Caller
+	29, // 11: troupe.chronos.FindJobs.caller:type_name -> troupe.local.Caller
+	12, // 12: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
+	28, // 13: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
+	30, // 14: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
+	30, // 15: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
+	31, // 16: troupe.chronos.JobStatus.reasons:type_name -> troupe.reason.Reason
+	29, // 17: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
+	29, // 18: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
+	29, // 19: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
+	29, // 20: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
+	26, // 21: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
+	27, // 22: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
+	28, // 23: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_chronos_call_proto_init() }
@@ -1512,13 +1697,14 @@ func file_chronos_call_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronos_call_proto_rawDesc), len(file_chronos_call_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   25,
+			NumEnums:      1,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_chronos_call_proto_goTypes,
 		DependencyIndexes: file_chronos_call_proto_depIdxs,
+		EnumInfos:         file_chronos_call_proto_enumTypes,
 		MessageInfos:      file_chronos_call_proto_msgTypes,
 	}.Build()
 	File_chronos_call_proto = out.File

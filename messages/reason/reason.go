@@ -21,6 +21,7 @@ const (
 	TaskFile     = "task-file"     // TASK FILE
 	CheckLogs    = "check-logs"    // TASK FILE
 	Start        = "start"         // APP
+	StartGroup   = "start-group"   // GROUP
 	Restart      = "restart"       // APP
 	Scale        = "scale"         // APP INSTANCES
 	RollBack     = "roll-back"     // APP
@@ -47,6 +48,7 @@ var commands = map[string]string{
 	Cancel: "app cancel", Promote: "app promote", Wipe: "app wipe", MarkGone: "drain --mark_gone", ListAgents: "agents",
 	ListProblems: "trouble", ListUsage: "top", ListVolumes: "volume list", ListWindows: "maintenance", ListRoles: "roles",
 	JobLogs: "job logs", RunJob: "job run", BatchLogs: "batch logs --failed", RetryBatch: "batch retry",
+	StartGroup: "app start --group",
 }
 
 // AddRoom is the advice for requests that exceed the available resources.

@@ -41,10 +41,14 @@ var Features = []Feature{
 	imageVolumes,
 	{6, "checks for the primary", "primary", Servers | Agents},
 	SplitRecords,
+	PausedJobs,
 }
 
 // SplitRecords is format 2 of Marathon's state, in which versions and files have their own entries.
 var SplitRecords = Feature{7, "separate entries for versions and files", "", Servers}
+
+// PausedJobs are the jobs of a stopped group, which an earlier instance of Chronos would run.
+var PausedJobs = Feature{7, "paused jobs", "", Servers}
 
 // jobFields are the fields of jobs that the original Chronos doesn't know.
 var jobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}

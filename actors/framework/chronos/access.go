@@ -38,6 +38,8 @@ func (c *Chronos) authorize(msg actors.Message) *pb.Refused {
 		return c.require(rights.Viewer, msg.Group)
 	case *marathonpb.DeleteHistory:
 		return c.require(rights.Deployer, msg.Group)
+	case *pb.ChangeGroup:
+		return c.require(rights.Deployer, msg.Group)
 	case *pb.FindRevision:
 		return c.require(rights.Viewer, msg.Group)
 	case *pb.PrepareRevision: // Its handler checks each job.

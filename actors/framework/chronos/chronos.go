@@ -177,6 +177,9 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.JobsPlanned{Jobs: c.planned(s, msg.Jobs)})
 	case *pb.DeleteJob:
 		c.answer(s, c.overriding(msg.Name, func() *pb.Refused { return c.deleteJob(s, msg) }))
+	case *pb.ChangeGroup:
+		c.changed = true
+		c.journal.Answer(s, c.changeGroup(s, msg))
 	case *pb.PrepareRevision:
 		c.journal.Answer(s, c.prepareRevision(s, msg))
 	case *marathonpb.FindHistory:

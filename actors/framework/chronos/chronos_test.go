@@ -183,6 +183,9 @@ func (w *world) run(d *datadriven.TestData) {
 			d.Fatalf(w.t, "%v", err)
 		}
 		w.receive(client, versions)
+	case "group": // ACTION GROUP
+		action := pb.ChangeGroup_Action(pb.ChangeGroup_Action_value[argument(0)])
+		w.receive(client, &pb.ChangeGroup{Action: action, Group: argument(1)})
 	case "success":
 		w.receive(client, &pb.MarkSuccess{Name: argument(0)})
 	case "kill":
@@ -381,6 +384,8 @@ func (w *world) see(effects actortest.Effects) {
 			fmt.Fprintln(&w.out, len(msg.Changes), "changes, skipped", msg.Skipped)
 		case *pb.RevisionFound:
 			fmt.Fprintln(&w.out, "committed", msg.Committed, "overridden", msg.Overridden, "refused", msg.Refusals, "modified", msg.Modified)
+		case *pb.GroupChanged:
+			fmt.Fprintf(&w.out, "changed %v, running %v\n", msg.Jobs, msg.Running)
 		case *pb.Done:
 			w.out.WriteString("done\n")
 		default:

@@ -38,6 +38,7 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	before, r := c.jobs[job.Name], &pb.JobRecord{Job: job}
 	if before != nil {
 		r.Runs, r.Past, r.Missed, r.Successes = before.record.Runs, before.record.Past, before.record.Missed, before.record.Successes
+		r.Paused = before.record.Paused && job.Group() == before.record.Job.Group()
 		// The existing list stays unchanged, since the change may be rejected or only planned.
 		r.Wishes = slices.DeleteFunc(slices.Clone(before.record.Wishes), func(wish *pb.Wish) bool { return job.Disabled && !wish.ByHand })
 	}

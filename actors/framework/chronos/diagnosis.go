@@ -13,7 +13,7 @@ import (
 
 // This file decides the state of a job, and its reasons. Commands and pages only render them.
 
-func stateOf(status *pb.JobStatus) string {
+func (j *job) state(status *pb.JobStatus) string {
 	switch {
 	case len(status.Runs) > 0:
 		return "running"
@@ -25,6 +25,8 @@ func stateOf(status *pb.JobStatus) string {
 		return "finished"
 	case status.Job.Disabled:
 		return "disabled"
+	case j.record.Paused:
+		return "paused"
 	}
 	return "idle"
 }
@@ -44,6 +46,9 @@ func (j *job) reasons(status *pb.JobStatus) (list []*reason.Reason) {
 		list = append(list, reason.New("finished", name, "its schedule has no runs left").Then("Run it anyway", reason.RunJob, name))
 	case status.Job.Disabled:
 		list = append(list, reason.New("disabled", name, "it is disabled").Then("Run it anyway", reason.RunJob, name))
+	case j.record.Paused:
+		paused := reason.New("paused", name, "its group is stopped")
+		list = append(list, paused.Then("Start the group", reason.StartGroup, status.Job.Group()))
 	case len(status.Awaited) > 0:
 		awaits := reason.New("awaits", name, "it waits until "+strings.Join(status.Awaited, ", ")+" succeeds")
 		awaits.Blocking = len(status.Awaited) < len(status.Job.Parents) // Only then has its round begun.

@@ -79,7 +79,7 @@ func (c *Chronos) fireChildren(s *framework.Session, parent *job) {
 			return r.Successes[name] == 0 || other != nil && other != parent && other.isActive()
 		})
 		waits := slices.ContainsFunc(r.Wishes, func(wish *pb.Wish) bool { return wish.Attempt == 0 && !wish.ByHand })
-		if !isMissing && !r.Job.Disabled && !waits {
+		if !isMissing && child.isEnabled() && !waits {
 			r.Wishes = append(r.Wishes, &pb.Wish{Due: now})
 		}
 		c.markChanged(child)
@@ -89,7 +89,7 @@ func (c *Chronos) fireChildren(s *framework.Session, parent *job) {
 // isActive reports whether the job is running, waiting to run or waiting for a retry.
 func (j *job) isActive() bool {
 	return slices.ContainsFunc(j.record.Runs, func(run *pb.Run) bool { return !j.isUnreachable(run) }) ||
-		slices.ContainsFunc(j.record.Wishes, func(wish *pb.Wish) bool { return wish.ByHand || !j.record.Job.Disabled })
+		slices.ContainsFunc(j.record.Wishes, func(wish *pb.Wish) bool { return wish.ByHand || j.isEnabled() })
 }
 
 // deleteJob deletes a job and kills its runs. Its children then depend on its parents, or run by their own schedule if

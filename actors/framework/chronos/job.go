@@ -45,6 +45,9 @@ func (j *job) isUnreachable(run *pb.Run) bool {
 // dependent reports whether the job runs after other jobs instead of by schedule.
 func (j *job) dependent() bool { return len(j.record.Job.Parents) > 0 }
 
+// isEnabled reports whether the job runs without a manual request.
+func (j *job) isEnabled() bool { return !j.record.Job.Disabled && !j.record.Paused }
+
 // keyJob is the prefix for keys of jobs in the store, and keyDoomed for runs that must be killed.
 const (
 	keyJob    = "chronos/job/"
@@ -67,11 +70,11 @@ func (j *job) pendingRun(now int64) (wish *pb.Wish, scheduled bool) {
 		return nil, false
 	}
 	for _, wish := range r.Wishes {
-		if wish.NotBefore <= now && (wish.ByHand || !r.Job.Disabled) {
+		if wish.NotBefore <= now && (wish.ByHand || j.isEnabled()) {
 			return wish, false
 		}
 	}
-	if !r.Job.Disabled && r.Left != 0 && r.Next != 0 && r.Next <= now {
+	if j.isEnabled() && r.Left != 0 && r.Next != 0 && r.Next <= now {
 		return &pb.Wish{Due: r.Next}, true
 	}
 	return nil, false
@@ -80,11 +83,11 @@ func (j *job) pendingRun(now int64) (wish *pb.Wish, scheduled bool) {
 // later returns the time at which the job may next need a run, or must give one up.
 func (j *job) later(now int64) int64 {
 	r, next := j.record, int64(never)
-	if !r.Job.Disabled && r.Left != 0 && r.Next > now {
+	if j.isEnabled() && r.Left != 0 && r.Next > now {
 		next = r.Next
 	}
 	for _, wish := range r.Wishes {
-		if wish.NotBefore > now && (wish.ByHand || !r.Job.Disabled) {
+		if wish.NotBefore > now && (wish.ByHand || j.isEnabled()) {
 			next = min(next, wish.NotBefore)
 		}
 	}
@@ -122,18 +125,25 @@ func (j *job) advance(now time.Time) (missed int64) {
 	if r.Left > 0 {
 		r.Left--
 	}
+	missed = j.skip(now)
+	r.Missed += missed
+	return missed
+}
+
+// skip sets the next run to the first one after now. It returns the number of further runs that were due.
+func (j *job) skip(now time.Time) (passed int64) {
+	r := j.record
 	due := time.UnixMilli(r.Next)
 	plan, err := schedule.Parse(r.Job.Schedule, r.Job.ScheduleTimeZone, due)
 	if err != nil {
 		r.Next, r.Left = 0, 0 // The schedule was valid when it was received. A version that can't parse it must not run the job endlessly.
 		return 0
 	}
-	next, missed, ok := plan.Skip(due, now)
+	next, passed, ok := plan.Skip(due, now)
 	if r.Next = next.UnixMilli(); !ok {
 		r.Next, r.Left = 0, 0
 	}
-	r.Missed += missed
-	return missed
+	return passed
 }
 
 // shown returns a job as clients see it: the schedule contains only the remaining runs.

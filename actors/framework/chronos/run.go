@@ -154,7 +154,7 @@ func (c *Chronos) failed(s *framework.Session, j *job, run *pb.Run) {
 	}
 	// Both strings are in the format of timestamp, which sorts by time.
 	hopeful := job.LastError == "" || job.LastSuccess >= job.LastError
-	isTooLate := !retry.ByHand && !job.Disabled && r.Left != 0 && r.Next != 0 && r.Next < retry.NotBefore
+	isTooLate := !retry.ByHand && j.isEnabled() && r.Left != 0 && r.Next != 0 && r.Next < retry.NotBefore
 	retries := job.GetRetries()
 	if run.Termination.NeverStarted() {
 		retries = max(retries, startRetries)

@@ -39,7 +39,7 @@ func (c *Chronos) status(j *job) *pb.JobStatus {
 	if status.Queued {
 		status.Role = c.roleOf(r.Job)
 	}
-	if !r.Job.Disabled && r.Left != 0 {
+	if j.isEnabled() && r.Left != 0 {
 		status.Next = r.Next
 	}
 	for _, parent := range r.Job.Parents {
@@ -48,11 +48,11 @@ func (c *Chronos) status(j *job) *pb.JobStatus {
 		}
 	}
 	for _, wish := range r.Wishes {
-		if wish.Attempt > 0 && (wish.ByHand || !r.Job.Disabled) {
+		if wish.Attempt > 0 && (wish.ByHand || j.isEnabled()) {
 			status.Retry = wish.NotBefore
 		}
 	}
-	status.State = stateOf(status)
+	status.State = j.state(status)
 	status.Reasons = j.reasons(status)
 	return status
 }

@@ -97,11 +97,11 @@ func (c *Chronos) overdue(j *job, now time.Time) *trouble.Trouble {
 		}
 	}
 	var due int64
-	if !r.Job.Disabled && r.Left != 0 {
+	if j.isEnabled() && r.Left != 0 {
 		due = r.Next
 	}
 	for _, wish := range r.Wishes {
-		if at := max(wish.Due, wish.NotBefore); (wish.ByHand || !r.Job.Disabled) && (due == 0 || at < due) {
+		if at := max(wish.Due, wish.NotBefore); (wish.ByHand || j.isEnabled()) && (due == 0 || at < due) {
 			due = at
 		}
 	}

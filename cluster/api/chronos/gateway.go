@@ -46,7 +46,10 @@ var prefixes = []string{"/v1/scheduler", "/scheduler"}
 
 // byGroup are the resources whose requests to the scheduler check the caller's levels in groups. The others require a
 // level in /.
-var byGroup = []string{"calendar", "dependency", "edit", "graph", "history", "iso8601", "job", "jobs", "overview", "plan", "revisions", "runs", "schedule", "stats", "task"}
+var byGroup = []string{
+	"calendar", "dependency", "edit", "graph", "group", "history", "iso8601", "job", "jobs", "overview", "plan", "revisions", "runs",
+	"schedule", "stats", "task",
+}
 
 // All resources require authentication, except for /ping. Guard.Admit authorizes the requests.
 func init() {
@@ -98,6 +101,7 @@ var resources = map[string]handler{
 	"edit":       (*Gateway).edit,
 	"plan":       (*Gateway).plan,
 	"revisions":  (*Gateway).revisions,
+	"group":      (*Gateway).group,
 	"history":    (*Gateway).groupHistory,
 	"jobs":       gateway.ReadOnly((*Gateway).jobs),
 	"job":        (*Gateway).job,

@@ -10,6 +10,7 @@ import {appPath, hasFailed, marathon} from './marathonstate.js';
 import {read, send} from './request.js';
 import {confines} from './rights.js';
 import {isComputed, withoutComputed} from './scaling.js';
+import {servicesOf} from './services.js';
 import {volumeWarning} from './volumes.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
@@ -58,7 +59,10 @@ export const killInstance = (app, task) => ask({
 });
 
 /** @param {string} id */
-const groupPath = (id) => `/v2/groups${id.split('/').map(encodeURIComponent).join('/')}`;
+const encodePath = (id) => id.split('/').map(encodeURIComponent).join('/');
+
+/** @param {string} id */
+const groupPath = (id) => `/v2/groups${encodePath(id)}`;
 
 /** @param {string} id */
 export const scaleGroup = (id) => ask({
@@ -69,10 +73,13 @@ export const scaleGroup = (id) => ask({
 
 /** @param {string} id */
 export const destroyGroup = (id) => ask({
-  title: `Delete group ${id}?`, button: 'Delete', danger: true, about: 'All apps in the group are stopped and deleted. This can’t be undone.',
+  title: `Delete group ${id}?`, button: 'Delete', danger: true, about: 'All apps and jobs in the group are stopped and deleted. This can’t be undone.',
   fields: volumeWarning([...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`))),
   async act() {
-    await send('DELETE', groupPath(id));
+    await send('DELETE', groupPath(id)).catch((error) => { // After a failure for the jobs, the user tries again.
+      if (error.status !== 404) throw error;
+    });
+    if (servicesOf('chronos').length > 0) await send('DELETE', `/v1/scheduler/group${encodePath(id)}`);
     location.hash = '#/apps';
   },
 });

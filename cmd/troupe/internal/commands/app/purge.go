@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
@@ -245,7 +246,7 @@ func (p purge) sendToHistories(ctx context.Context, method string) (remains bool
 	for _, send := range []func() ([]byte, error){
 		func() ([]byte, error) { return p.marathon.Send(ctx, method, "/v2/history"+group, nil) },
 		func() ([]byte, error) {
-			return chronosOf(p.marathon.Cluster).Send(ctx, method, "/v1/scheduler/history"+group, nil)
+			return jobs.Service(p.marathon.Cluster).Send(ctx, method, "/v1/scheduler/history"+group, nil)
 		},
 	} {
 		answer, err := send()
@@ -262,17 +263,17 @@ func (p purge) sendToHistories(ctx context.Context, method string) (remains bool
 // listJobs lists the group's jobs. A job stays if it is the parent of a job in another group, because Chronos would give the schedule of a
 // deleted parent to its children.
 func (p purge) listJobs(ctx context.Context) (found []purgeItem, err error) {
-	jobs, err := jobsOf(ctx, p.marathon.Cluster)
-	for _, job := range jobs {
-		if !p.owns(job.group()) {
+	all, err := jobs.InCluster(ctx, p.marathon.Cluster)
+	for _, job := range all {
+		if !job.IsIn(p.group) {
 			continue
 		}
 		one := purgeItem{kind: "job", name: job.Name, remove: func(ctx context.Context) error {
-			_, err := chronosOf(p.marathon.Cluster).Send(ctx, http.MethodDelete, "/v1/scheduler/job/"+url.PathEscape(job.Name), nil)
+			_, err := jobs.Service(p.marathon.Cluster).Send(ctx, http.MethodDelete, "/v1/scheduler/job/"+url.PathEscape(job.Name), nil)
 			return err
 		}}
-		for _, other := range jobs {
-			if !p.owns(other.group()) && slices.Contains(other.Parents, job.Name) {
+		for _, other := range all {
+			if !other.IsIn(p.group) && slices.Contains(other.Parents, job.Name) {
 				one.externalUsers = append(one.externalUsers, other.Name)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/messages/images"
@@ -24,7 +26,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file contains the commands that restart, stop and start an app, or all apps of a group.
+// This file contains the commands that restart, stop and start an app, or all apps and jobs of a group.
 
 // readMembers returns an app, or all apps in a group and its subgroups.
 func readMembers(ctx context.Context, client marathonapi.Client, id string, isGroup bool) ([]marathonapi.App, error) {
@@ -50,6 +52,29 @@ func inGroup(all []marathonapi.App, group string) ([]marathonapi.App, error) {
 		return nil, cli.NotFound(fmt.Errorf("no apps in the group %s; %s", cli.Printable(group), advice))
 	}
 	return all, nil
+}
+
+// changeJobs changes the jobs of a group, and reports whether it has any. It does nothing for an app.
+func changeJobs(command *cobra.Command, way apps.Marathon, change jobs.GroupChange, id string, isGroup bool) (bool, error) {
+	if !isGroup {
+		return false, nil
+	}
+	out := command.OutOrStdout()
+	if *way.Quiet {
+		out = io.Discard
+	}
+	return change.Make(command.Context(), way.API.Cluster, appid.Absolute(id), out)
+}
+
+// changeOnlyJobs handles an error of readMembers, because a group without apps can have jobs.
+func changeOnlyJobs(command *cobra.Command, way apps.Marathon, change jobs.GroupChange, id string, isGroup bool, appsErr error) error {
+	if !cli.IsNotFound(appsErr) {
+		return appsErr
+	}
+	if hasJobs, err := changeJobs(command, way, change, id, isGroup); hasJobs {
+		return err
+	}
+	return appsErr
 }
 
 // newStackCommand returns a command for an app, or with --group for all apps of a group.
@@ -130,18 +155,24 @@ func addPushedImages(command *cobra.Command, p apps.Marathon, request *apps.Requ
 	return err
 }
 
-// launchApps carries out a start or a restart.
+// launchApps carries out a start or a restart. The jobs of a group resume even if an app fails, because the other apps run again.
 func launchApps(command *cobra.Command, p apps.Marathon, request apps.Request) error {
-	ctx, way := command.Context(), p.Awaiting()
-	c, err := way.Start(ctx, command.ErrOrStderr(), request)
+	c, err := p.Awaiting().Start(command.Context(), command.ErrOrStderr(), request)
 	if err != nil {
 		return err
 	}
+	err = followLaunch(command, p, c, request.Kind)
+	_, jobsErr := changeJobs(command, p, jobs.Resume, request.Group, request.Group != "")
+	return errors.Join(err, jobsErr)
+}
+
+// followLaunch waits for the operation of a start or a restart, and prints the states of its apps.
+func followLaunch(command *cobra.Command, p apps.Marathon, c *apps.Change, kind string) error {
 	for _, id := range c.Notes(pb.Note_INACTIVE) {
 		fmt.Fprintf(c.Out, "note: %s stays finished, because none of its profiles is in COMPOSE_PROFILES; to run it: troupe app start %[1]s\n", cli.Printable(id))
 	}
 	for _, id := range c.Notes(pb.Note_STOPPED) {
-		if request.Kind == "restart" {
+		if kind == "restart" {
 			fmt.Fprintf(c.Out, "note: %s has no instances to restart; to start it: troupe app start %[1]s\n", cli.Printable(id))
 		} else if err := reportState(command, p, id); err != nil {
 			return err
@@ -152,7 +183,9 @@ func launchApps(command *cobra.Command, p apps.Marathon, request apps.Request) e
 	}
 	for _, part := range c.Op.Parts {
 		if t := part.Targets[0]; t.Change == nil && t.Goal == pb.Target_DEPLOYED { // It wasn't stopped, but didn't run.
-			if app, err := p.App(ctx, t.Id, marathonapi.EmbedRollout); err == nil && app.Instances > 0 && app.TasksRunning+app.TasksFinished == 0 && !app.Rollout.IsAtGate() {
+			app, err := p.App(command.Context(), t.Id, marathonapi.EmbedRollout)
+			hasNoTasks := app.Instances > 0 && app.TasksRunning+app.TasksFinished == 0
+			if err == nil && hasNoTasks && !app.Rollout.IsAtGate() {
 				return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s has no running instance; to see the reason: troupe why %[1]s", cli.Printable(t.Id))))
 			}
 		}
@@ -178,21 +211,14 @@ func newAppStopCommand() *cobra.Command {
 	return newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
 		members, err := readMembers(command.Context(), way.API, id, isGroup)
 		if err != nil {
-			return err
+			return changeOnlyJobs(command, way, jobs.Pause, id, isGroup, err)
 		}
 		stopping := way.Awaiting()
 		stopping.Timeout = new(time.Duration)
 		c, err := stopping.Start(command.Context(), command.ErrOrStderr(), requestFor("stop", id, isGroup))
-		if err == nil {
-			err = followStop(command, c, members, isGroup)
-		}
-		if err == nil && isGroup {
-			jobs, _ := jobsOf(command.Context(), way.API.Cluster) // The apps have stopped in any case.
-			for _, job := range jobs {
-				if job.isIn(appid.Absolute(id)) && !job.Disabled {
-					fmt.Fprintf(c.Out, "note: job %s keeps its schedule; to pause it, apply it with `disabled: true`\n", cli.Printable(job.Name))
-				}
-			}
+		if err == nil { // No run may start while the apps that it needs are stopping.
+			_, jobsErr := changeJobs(command, way, jobs.Pause, id, isGroup)
+			err = errors.Join(followStop(command, c, members, isGroup), jobsErr)
 		}
 		if _, isLocked := errors.AsType[*apps.LockedError](err); isLocked && isGroup {
 			return fmt.Errorf("no app was stopped: %w", err)
@@ -264,7 +290,7 @@ func abandonedHost(ctx context.Context, client marathonapi.Client, before marath
 func newAppStartCommand() *cobra.Command {
 	return newStackCommand("start", "Start a stopped or finished app with its last number of instances", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
 		if _, err := readMembers(command.Context(), way.API, id, isGroup); err != nil {
-			return err
+			return changeOnlyJobs(command, way, jobs.Resume, id, isGroup, err)
 		}
 		return launchApps(command, way, requestFor("start", id, isGroup))
 	})
