@@ -4,6 +4,7 @@ import {hostName} from './cluster.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
 import {badge, bar, button, facts, heading, link, missing, notice, outputLinks, to} from './parts.js';
+import {reasonList} from './reasons.js';
 import {read, Refused, send} from './request.js';
 import {mayReadFilesOf, mayRetry} from './rights.js';
 import {table} from './table.js';
@@ -118,11 +119,12 @@ export function oneBatchJob(id) {
     show(changed) {
       if (status === null) return missing('batch job', id, 'The job has expired or belongs to a group that you may not view, or the batch queue is not connected.');
       if (!status) return heading(`Batch job ${id}`);
-      const {job} = status;
+      const {job, reasons = []} = status;
+      const obstacles = reasons.filter((/** @type {import('./reasons.js').Reason} */ {blocking}) => blocking);
       /** @type {any[]} */
       const rows = [...status.items ?? []].sort((a, b) => +(b.state === 'FAILED') - +(a.state === 'FAILED'));
-      return [heading(`Batch job ${id}`, batchBadge(status), retryButton(status)), facts([
-        ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', status.reason], ['Image', job.image], ['User', job.user],
+      return [heading(`Batch job ${id}`, batchBadge(status), retryButton(status)), reasonList(obstacles, 'Items are waiting.'), facts([
+        ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', obstacles.length > 0 ? '' : status.reason], ['Image', job.image], ['User', job.user],
         ['Command', job.command && h('code', null, job.command.map(shellWord).join(' '))], ['Directory', job.directory], ['Output file', job.output],
       ]), table({
         title: 'Items', rows, changed, empty: 'No item is running or has failed.', text: (item) => `${item.index ?? 0} ${item.state} ${item.message}`,
