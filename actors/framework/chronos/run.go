@@ -154,7 +154,8 @@ func (c *Chronos) failed(s *framework.Session, j *job, run *pb.Run) {
 	}
 	// Both strings are in the format of timestamp, which sorts by time.
 	hopeful := job.LastError == "" || job.LastSuccess >= job.LastError
-	isTooLate := !retry.ByHand && j.isEnabled() && r.Left != 0 && r.Next != 0 && r.Next < retry.NotBefore
+	hasNext := r.Left != 0 && r.Next != 0
+	isTooLate := !retry.ByHand && j.isEnabled() && hasNext && r.Next < retry.NotBefore
 	retries := job.GetRetries()
 	if run.Termination.NeverStarted() {
 		retries = max(retries, startRetries)
