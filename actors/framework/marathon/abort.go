@@ -71,7 +71,7 @@ func (m *Marathon) undoneBy(d *deployment, next []definition.Change) (undone []s
 	}
 	for _, id := range affected(d.record) {
 		latest, running := m.apps.Get(id).definition(), m.running(id)
-		waits := definition.IsComposeService(latest) && running != nil && definition.ConfigurationOf(running) != definition.ConfigurationOf(latest)
+		waits := latest.IsComposeService() && running != nil && definition.ConfigurationOf(running) != definition.ConfigurationOf(latest)
 		if !changed[id] && (m.isUntried(latest) || waits && rolledBack[appid.Parent(id)]) {
 			undone = append(undone, id)
 		}

@@ -20,7 +20,7 @@ func (m *Marathon) resize(s *framework.Session, a *app, instances int32, reason 
 	changed, everyAgent := false, a.current().GetEveryAgent()
 	for _, def := range []*pb.App{a.current(), a.definition()} {
 		at := slices.Index(a.record.Versions, def)
-		if at < 0 || !definition.Computed(def) || def.GetEveryAgent() != everyAgent || def.GetInstances() == instances {
+		if at < 0 || !def.IsComputed() || def.GetEveryAgent() != everyAgent || def.GetInstances() == instances {
 			continue
 		}
 		a.record.Versions[at] = proto.CloneOf(def) // It may have been sent.

@@ -69,7 +69,7 @@ func (m *Marathon) checkMembers(p *refusal.Problems, c definition.Change) {
 	switch {
 	case c.Before != nil && (before > 0) != definition.HasMembers(c.After):
 		p.Add("/members", "can't be added to or removed from an existing app, which would lose its volumes and names; create another app, and copy the data")
-	case !definition.HasMembers(c.After) || after > appid.MaxMembers || definition.Computed(c.After):
+	case !definition.HasMembers(c.After) || after > appid.MaxMembers || c.After.IsComputed():
 	case instances != 0 && instances != after:
 		p.Add("/instances", "expected 0 or the number of members, %d, not %d; leave it out", after, instances)
 	case c.Before != nil && max(before-after, after-before) > 1:

@@ -118,10 +118,10 @@ func (d *diagnosis) hasEndedWell() bool {
 func (d *diagnosis) explainEnd() {
 	def, status := d.status.App, d.status
 	switch wanted := def.GetInstances(); {
-	case wanted == 0 && definition.Computed(def):
+	case wanted == 0 && def.IsComputed():
 	case wanted == 0 && len(status.UnusedVolumes) > 0:
 		d.note("suspended", "it is scaled to 0 instances").Advise("Decide which volume it should use before you start it.")
-	case wanted == 0 && definition.RunsItself(def):
+	case wanted == 0 && def.RunsItself():
 		d.note("suspended", "it is a release step, which runs before changes of the apps that depend on it").
 			Then("Show its output", reason.AppLogs, d.id)
 	case wanted == 0:
@@ -132,7 +132,7 @@ func (d *diagnosis) explainEnd() {
 		d.note("finished", "it has exited with status 0").Then("Run it again", reason.Start, d.id)
 	case status.Finished > 0 && status.Running+status.Finished >= wanted: // It is probably meant to keep running.
 		remedy := "remove the label " + pb.RestartLabel
-		if definition.IsComposeService(def) {
+		if def.IsComposeService() {
 			remedy = "add `restart: always` to the service, and apply the file"
 		}
 		d.note("finished", fmt.Sprintf("%d of %d instances exited with status 0, after which the app isn't restarted", status.Finished, wanted)).

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -46,7 +45,7 @@ func (m *Marathon) domainsOf(s *framework.Session, a *app, describe func(id stri
 
 // differenceInHAProxy returns why HAProxy doesn't serve a domain as the app defines it; empty if it does.
 func (m *Marathon) differenceInHAProxy(def *pb.App, status *pb.DomainStatus) string {
-	if definition.IsProtected(def) {
+	if def.IsProtected() {
 		return "which serves no app with " + pb.PasswordLabel + " or " + pb.AllowLabel
 	}
 	if strings.HasPrefix(status.Name, "*.") {
@@ -76,7 +75,7 @@ func (m *Marathon) differenceInHAProxy(def *pb.App, status *pb.DomainStatus) str
 // unless they have the same port and path, because HAProxy applies a path to all names of a port.
 func adviceForHAProxy(def *pb.App) string {
 	specs := ingress.DomainsOf(def)
-	if len(specs) == 0 || definition.IsProtected(def) {
+	if len(specs) == 0 || def.IsProtected() {
 		return ""
 	}
 	first := specs[0]

@@ -87,7 +87,7 @@ func (m *Marathon) checkImages(msg *pb.ChangeApps) *pb.Refused {
 func (m *Marathon) withImages(c definition.Change, msg *pb.ChangeApps) definition.Change {
 	c = m.restoringImages(c)
 	c.KeepsImages = msg.KeepImages
-	if c.After.GetVersionInfo() != nil && !c.Restart || c.After.GetLabels()[pb.PullPolicyLabel] == "never" && !definition.IsComposeService(c.After) {
+	if c.After.GetVersionInfo() != nil && !c.Restart || c.After.GetLabels()[pb.PullPolicyLabel] == "never" && !c.After.IsComposeService() {
 		return c
 	}
 	for _, t := range definition.TagsOf(c.After) {

@@ -122,7 +122,7 @@ func staysFinished(before, next *pb.App) bool {
 // that. Its exit is then a failure, whatever the status.
 func (m *Marathon) exitedBeforeHealthy(i *instance) bool {
 	id, current := i.app.id(), i.app.current()
-	if !i.wasNeverHealthy() || !definition.IsComposeService(current) && !canFinish(current) {
+	if !i.wasNeverHealthy() || !current.IsComposeService() && !canFinish(current) {
 		return false
 	}
 	for other := range m.apps.Below(appid.Parent(id)) {
@@ -164,7 +164,7 @@ func (a *app) target() *pb.App {
 // the start of an app that the next step continues. Gates still wait for all earlier updates.
 func carryOver(layers []layer, g *graph) {
 	if !slices.ContainsFunc(g.ids, func(id string) bool {
-		return definition.IsComposeService(g.apps[id]) || g.apps[id].GetLabels()[pb.StartAfterLabel] != ""
+		return g.apps[id].IsComposeService() || g.apps[id].GetLabels()[pb.StartAfterLabel] != ""
 	}) {
 		return
 	}

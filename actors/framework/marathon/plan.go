@@ -15,8 +15,8 @@ const (
 	stopApplication    = "StopApplication"
 	scaleApplication   = "ScaleApplication"
 	restartApplication = "RestartApplication"
-	releaseApplication = "ReleaseApplication" // not in Marathon
-	canaryApplication  = "CanaryApplication"  // not in Marathon
+	releaseApplication = pb.ReleaseAction
+	canaryApplication  = pb.CanaryAction
 )
 
 // moves reports whether the action launches or kills tasks to reach the app's target state.
@@ -38,7 +38,7 @@ func (m *Marathon) plan(changes []definition.Change, groups map[string]*pb.Group
 	d := &pb.Deployment{}
 	g := graphOf(changes, groups)
 	prerequisites := m.prerequisites(changes, g)
-	if slices.ContainsFunc(changes, func(c definition.Change) bool { return definition.IsComposeService(c.After) }) {
+	if slices.ContainsFunc(changes, func(c definition.Change) bool { return c.After.IsComposeService() }) {
 		g = newGraph(m.reachableApps(changes, groups), groups) // Services also wait for the dependencies of unchanged ones.
 	} else if len(prerequisites) > 0 {
 		g = newGraph(g.apps, groups)
@@ -121,7 +121,7 @@ func hasAction(steps []*pb.Step, kind, id string) bool {
 
 // affected returns the apps and pods that the deployment changes.
 func affected(d *pb.DeploymentRecord) []string {
-	return append(slices.Clone(d.GetDeployment().GetAffectedApps()), d.GetDeployment().GetAffectedPods()...)
+	return d.GetDeployment().Affected()
 }
 
 // named converts the names of actions on pods to the API format. It modifies the steps.

@@ -30,7 +30,7 @@ const (
 func (m *Marathon) projectImage(def *pb.App, name string) *pb.ImageRecord {
 	tags := definition.TagsOf(def)
 	at := slices.IndexFunc(tags, func(t definition.Tag) bool { return t.Name == name })
-	if at < 0 || !definition.IsComposeService(def) || tags[at].ForcePull && def.GetLabels()[pb.PullPolicyLabel] == "" {
+	if at < 0 || !def.IsComposeService() || tags[at].ForcePull && def.GetLabels()[pb.PullPolicyLabel] == "" {
 		return nil
 	}
 	return m.deployedImage(appid.Parent(def.GetId()), tags[at], def.GetId())
@@ -93,7 +93,7 @@ type serviceVersion struct {
 func (m *Marathon) serviceVersions(project string) (versions []serviceVersion) {
 	for _, record := range m.histories(project) {
 		for _, def := range record.GetVersions() {
-			if rank := rankOf(record, def); rank != rankNone && appid.Parent(record.GetId()) == project && definition.IsComposeService(def) {
+			if rank := rankOf(record, def); rank != rankNone && appid.Parent(record.GetId()) == project && def.IsComposeService() {
 				versions = append(versions, serviceVersion{record, def, rank})
 			}
 		}
@@ -119,7 +119,7 @@ func rankOf(record *pb.AppRecord, definition *pb.App) int {
 // withdrawImage gives the release steps of a project the image to which a change has returned one of its services. They would
 // otherwise run the withdrawn one before later changes. It skips the steps that are being deployed, or are about to be.
 func (m *Marathon) withdrawImage(s *framework.Session, c definition.Change, next []definition.Change) {
-	if !definition.IsComposeService(c.After) || definition.RunsItself(c.After) {
+	if !c.After.IsComposeService() || c.After.RunsItself() {
 		return
 	}
 	// The name of another image is part of the file, which `troupe plan` compares. That of a build is not.
@@ -132,7 +132,7 @@ func (m *Marathon) withdrawImage(s *framework.Session, c definition.Change, next
 	}
 	for a := range m.apps.Below(appid.Parent(c.ID)) {
 		step := a.definition()
-		if appid.Parent(a.id()) == appid.Parent(c.ID) && definition.IsComposeService(step) && definition.RunsItself(step) && slices.Equal(m.contentOf(step), withdrawn) &&
+		if appid.Parent(a.id()) == appid.Parent(c.ID) && step.IsComposeService() && step.RunsItself() && slices.Equal(m.contentOf(step), withdrawn) &&
 			!m.runsFor(a.id(), withdrawn) && m.locks[a.id()] == nil && !slices.ContainsFunc(next, func(other definition.Change) bool { return other.ID == a.id() && !other.Unchanged() }) {
 			after := proto.CloneOf(step)
 			if restoresBuild {
@@ -165,7 +165,7 @@ func (a *app) nameOfBuild(service *pb.App) string {
 // runsFor reports whether a service with these images depends on a release step.
 func (m *Marathon) runsFor(step string, images []string) bool {
 	for a := range m.apps.Below(appid.Parent(step)) {
-		if service := a.definition(); !definition.RunsItself(service) && slices.Contains(service.GetDependencies(), step) && slices.Equal(m.contentOf(service), images) {
+		if service := a.definition(); !service.RunsItself() && slices.Contains(service.GetDependencies(), step) && slices.Equal(m.contentOf(service), images) {
 			return true
 		}
 	}

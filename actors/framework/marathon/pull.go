@@ -262,7 +262,7 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 		p.failure = cmp.Or(status.GetMessage(), state.String())
 		return true
 	case p.agent != nil && isImageError(p.definition, end) && (p.tooSmall || end.GetCause() == termination.NoSpaceForImage) &&
-		!definition.Stateful(p.app.current()) && p.app.coverage == nil:
+		!p.app.current().IsStateful() && p.app.coverage == nil:
 		s.Log().Warn().Str("app", p.app.id()).Str("host", p.agent.Host).Msg("failed to pull an image on an agent without room for the new version; continuing on other agents")
 		p.enter(s, pullSkipped, 0)
 		p.app.pulls.full[task.agent.id.GetValue()] = true

@@ -44,7 +44,7 @@ func (m *Marathon) prerequisites(changes []definition.Change, g *graph) map[stri
 			members = append(members, a.id())
 		}
 		for _, member := range members {
-			if def := cmp.Or(g.apps[member], m.apps.Get(member).definition()); definition.RunsItself(def) && !deleted[member] {
+			if def := cmp.Or(g.apps[member], m.apps.Get(member).definition()); def.RunsItself() && !deleted[member] {
 				list = append(list, def)
 			}
 		}
@@ -94,7 +94,7 @@ func (m *Marathon) startRelease(s *framework.Session, d *deployment, id string) 
 		return
 	}
 	timeout := release.GetTimeoutSeconds()
-	if timeout == 0 && !definition.IsComposeService(def) { // Compose never interrupts a migration.
+	if timeout == 0 && !def.IsComposeService() { // Compose never interrupts a migration.
 		timeout = defaultReleaseTimeout
 	}
 	d.releases[id] = m.addRun(s, definition.ForRun(def, release.GetCmd(), release.Args), nil, &pb.Run{DeploymentId: d.id(), TimeoutSeconds: timeout})
@@ -155,7 +155,7 @@ func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment,
 			}
 			// A finished prerequisite runs again for the next version of the apps that depend on it. In Compose, scaling or restarting
 			// the version for which it has run doesn't count.
-			repeats := definition.RunsItself(after) && r.hasResult() && (hasNewer || !definition.IsComposeService(after))
+			repeats := after.RunsItself() && r.hasResult() && (hasNewer || !after.IsComposeService())
 			if ran := a.at(r.record.Run.Version); ran != nil && definition.SameExceptInstances(ran, after) && !repeats {
 				delete(d.releases, id)
 				taken[id], r.record.Run.DeploymentId = r, next.GetId()

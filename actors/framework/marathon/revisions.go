@@ -337,7 +337,7 @@ func (v projectView) Condition(id string) revision.Condition {
 		return revision.Paused
 	case a.phase() == pb.RolloutRecord_FAILED, a.fails(), v.m.isBetweenCrashes(v.s, a), v.m.hasInterruptedUpdate(a):
 		return revision.Failing
-	case d != nil, !definition.Computed(a.definition()) && v.m.rollout(v.s, a).GetReady() < a.definition().GetInstances():
+	case d != nil, !a.definition().IsComputed() && v.m.rollout(v.s, a).GetReady() < a.definition().GetInstances():
 		return revision.Deploying
 	}
 	return revision.Works

@@ -20,7 +20,7 @@ import (
 // minRunningTime returns how long new instances of a changed app have to run before they are ready. It is 0 if the
 // change replaces no running instances. Scaling an app completes its unfinished update, if any, with the same time.
 func (m *Marathon) minRunningTime(c definition.Change, requested *durationpb.Duration) time.Duration {
-	if c.After == nil || c.Before.GetInstances() == 0 || definition.IsChecked(c.After, true) {
+	if c.After == nil || c.Before.GetInstances() == 0 || c.After.IsChecked(true) {
 		return 0
 	}
 	minimum := m.minRunningTimeOf(c.After, requested)
@@ -38,7 +38,7 @@ func (m *Marathon) minRunningTime(c definition.Change, requested *durationpb.Dur
 // minRunningTimeOf returns how long an instance that replaces another one has to run before it is ready.
 func (m *Marathon) minRunningTimeOf(a *pb.App, requested *durationpb.Duration) time.Duration {
 	switch label, own := a.GetLabels()[pb.MinRunningTimeLabel]; {
-	case definition.IsChecked(a, true):
+	case a.IsChecked(true):
 		return 0
 	case own:
 		minimum, _ := time.ParseDuration(label)
@@ -122,7 +122,7 @@ const provenTime = 10 * time.Second
 // isBetweenCrashes reports whether the instances of a crashing version are ready only because they have just been started.
 func (m *Marathon) isBetweenCrashes(s *framework.Session, a *app) bool {
 	current := a.current()
-	return a.queue.crashed && a.queue.failedRecently(s) && current != nil && !definition.IsChecked(current, true) &&
+	return a.queue.crashed && a.queue.failedRecently(s) && current != nil && !current.IsChecked(true) &&
 		!slices.ContainsFunc(a.instances, func(i *instance) bool {
 			return !i.stale(current) && i.started != 0 && m.hasPassed(s, i.started.time(), provenTime)
 		})

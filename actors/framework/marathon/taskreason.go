@@ -127,7 +127,7 @@ func (d *diagnosis) explainFailure(isBlocking bool) {
 		}
 		if one.Then("Show its output", logs, id); cause == termination.Unhealthy {
 			withCheckOutput(one)
-		} else if cause == termination.MemoryLimit && definition.IsComposeService(d.status.App) {
+		} else if cause == termination.MemoryLimit && d.status.App.IsComposeService() {
 			one.Advise("Increase its mem_limit, or reduce its memory usage.")
 		}
 	}

@@ -141,7 +141,7 @@ func (m *Marathon) unusedVolumeEffects(c definition.Change) (effects []*pb.Volum
 			return effects // A request has chosen their volumes.
 		}
 	}
-	if !definition.Stateful(c.After) || c.After.GetInstances() == 0 {
+	if !c.After.IsStateful() || c.After.GetInstances() == 0 {
 		return effects
 	}
 	for _, g := range m.orphansOf(c.ID) {

@@ -85,7 +85,7 @@ func checkPlanCommand(changes []definition.Change) *pb.Refused {
 }
 
 func changesComposeService(c definition.Change) bool {
-	return c.Asked.GetDeclared() && definition.IsComposeService(c.Before) && definition.IsComposeService(c.After)
+	return c.Asked.GetDeclared() && c.Before.IsComposeService() && c.After.IsComposeService()
 }
 
 func outdatedCommand(c definition.Change, lacking string) *pb.Refused {

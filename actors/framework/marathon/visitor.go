@@ -123,7 +123,7 @@ func finishedTrouble(a *app) *trouble.Trouble {
 	if a.isUsable() {
 		severity = trouble.Severity_WARNING
 	}
-	if definition.IsComposeService(current) {
+	if current.IsComposeService() {
 		remedy = "add `restart: always` to the service"
 	}
 	return &trouble.Trouble{

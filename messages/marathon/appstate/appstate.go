@@ -55,7 +55,7 @@ func Of(status *pb.AppStatus, isUnstable bool) string {
 	isAbandoned := status.Rollout.GetAbandoned() > 0
 	switch {
 	case deploying || isAbandoned:
-	case wanted == 0 && (app.GetEveryAgent() || app.Autoscale != nil):
+	case wanted == 0 && app.IsComputed():
 		return Idle
 	case wanted == 0:
 		return Suspended

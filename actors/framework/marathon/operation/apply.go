@@ -40,7 +40,7 @@ func (o *operation) planApply(changes []*pb.AppChange, planned []*pb.PlannedChan
 		t := &pb.Target{
 			Id: change.After.GetId(), Pod: change.After.Pod != nil, Change: changes[i], Same: change.Same, Retry: usesSecret(change.After, o.Request.Secrets),
 		}
-		if definition.IsComposeService(change.After) {
+		if change.After.IsComposeService() {
 			t.Ports = fixedPorts(change.After)
 		}
 		p.services = append(p.services, &service{PlannedChange: change, target: t})
@@ -99,7 +99,7 @@ func (p *project) findNeeds(s *service, def *pb.App, releases []string) {
 				p.findNeeds(s, p.definition(step), releases)
 			}
 		}
-		if definition.IsComposeService(s.After) && definition.IsComposeService(p.definition(needed)) {
+		if s.After.IsComposeService() && p.definition(needed).IsComposeService() {
 			p.findNeeds(s, p.definition(needed), releases)
 		}
 	}
@@ -238,13 +238,13 @@ func (p *project) tiesOf(s *service) (ties []string) {
 		add("app", former.Id)
 	}
 	// A rollback of a secret must reach all its users.
-	isRotated := s.Before != nil && s.Before.GetLabels()[pb.SecretsLabel] != s.After.GetLabels()[pb.SecretsLabel] || s.Unfinished && definition.IsComposeService(s.After)
+	isRotated := s.Before != nil && s.Before.GetLabels()[pb.SecretsLabel] != s.After.GetLabels()[pb.SecretsLabel] || s.Unfinished && s.After.IsComposeService()
 	for _, name := range secretsOf(s.After) {
 		if isRotated || slices.Contains(p.Request.Revocable, name) {
 			add("secret", name)
 		}
 	}
-	if definition.IsComposeService(s.After) { // If a release step fails, no service gets the image.
+	if s.After.IsComposeService() { // If a release step fails, no service gets the image.
 		add("image", s.NewImages...)
 		for _, port := range append(without(fixedPorts(s.After), fixedPorts(s.Before)), without(fixedPorts(s.Before), fixedPorts(s.After))...) {
 			add("port", fmt.Sprint(port))
@@ -277,7 +277,7 @@ func (p *project) launches(id string) bool {
 // and therefore doesn't wait for. It omits services whose health may depend on another change.
 func (p *project) awaitedBy(s *service) (ids []string) {
 	id := s.target.Id
-	if !definition.IsComposeService(s.After) || !p.launches(id) && !slices.Contains(s.Releases, id) {
+	if !s.After.IsComposeService() || !p.launches(id) && !slices.Contains(s.Releases, id) {
 		return nil
 	}
 	for _, dependent := range append([]string{id}, s.steps...) {
@@ -285,7 +285,7 @@ func (p *project) awaitedBy(s *service) (ids []string) {
 		for _, other := range def.GetDependencies() {
 			needed := &service{PlannedChange: &pb.PlannedChange{After: p.definition(other)}}
 			p.findNeeds(needed, needed.After, nil)
-			if definition.IsComposeService(needed.After) && len(needed.After.HealthChecks) > 0 && !slices.Contains(splitList(def.Labels[pb.StartAfterLabel]), path.Base(other)) &&
+			if needed.After.IsComposeService() && len(needed.After.HealthChecks) > 0 && !slices.Contains(splitList(def.Labels[pb.StartAfterLabel]), path.Base(other)) &&
 				!p.launches(other) && !slices.ContainsFunc(needed.needs, p.launches) {
 				ids = append(ids, other)
 			}
@@ -302,7 +302,7 @@ func (p *project) serviceOfWorkers(group []*service) *service {
 		return nil
 	}
 	for _, worker := range group {
-		if definition.IsComposeService(worker.After) || !worker.getsNewCode() {
+		if worker.After.IsComposeService() || !worker.getsNewCode() {
 			continue
 		}
 		for _, s := range p.services {

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,11 +12,6 @@ import (
 )
 
 // This file reads definitions, tasks and deployments.
-
-// isStopped reports whether an app runs nothing until it is scaled.
-func isStopped(a *pb.App) bool {
-	return a.GetInstances() == 0 && !definition.Computed(a) && !definition.RunsItself(a)
-}
 
 // fixedPorts returns the host ports that a definition chooses.
 func fixedPorts(a *pb.App) (ports []int32) {
@@ -47,21 +41,6 @@ func usesSecret(a *pb.App, names []string) bool {
 	return len(names) > 0 && haveCommon(secretsOf(a), names)
 }
 
-// isLive reports whether a task is on a reachable host, and hasn't ended.
-func isLive(task *pb.Task) bool {
-	return slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"}, task.GetState())
-}
-
-// countRunning counts the running tasks of a version if same is true, and those of all other versions otherwise.
-func countRunning(app *pb.AppStatus, version string, same bool) (count int32) {
-	for _, task := range app.GetTasks() {
-		if task.GetState() == "TASK_RUNNING" && (task.GetVersion() == version) == same {
-			count++
-		}
-	}
-	return count
-}
-
 // isInterrupted reports whether an app has outdated instances that no deployment replaces. An app with everyAgent is exempt, because its
 // updates leave old instances on deactivated agents.
 func isInterrupted(app *pb.AppStatus) bool {
@@ -73,26 +52,18 @@ func isInterrupted(app *pb.AppStatus) bool {
 // isFailing reports whether the app's new instances fail, or a release or canary has halted its deployment.
 func isFailing(app *pb.AppStatus) bool {
 	rollout := app.GetRollout()
-	return rollout.GetAbort() != nil && slices.Contains(app.Deployments, rollout.Abort.GetDeploymentId()) || rollout.GetFailures() > 0 && !isAtGate(rollout)
+	return rollout.GetAbort() != nil && slices.Contains(app.Deployments, rollout.Abort.GetDeploymentId()) || rollout.GetFailures() > 0 && !rollout.IsAtGate()
 }
 
 // isStuck reports whether the app's rollout has failed or stalled, or isFailing.
 func isStuck(app *pb.AppStatus) bool {
 	phase := app.GetRollout().GetPhase()
-	return isFailing(app) || (phase == pb.RolloutRecord_FAILED || phase == pb.RolloutRecord_STALLED) && (!isAtGate(app.Rollout) || unreadyCanaries(app) != nil)
+	return isFailing(app) || (phase == pb.RolloutRecord_FAILED || phase == pb.RolloutRecord_STALLED) && (!app.Rollout.IsAtGate() || unreadyCanaries(app) != nil)
 }
 
 // unreadyCanaries returns the app's own canaries if some of them aren't ready; nil otherwise.
 func unreadyCanaries(app *pb.AppStatus) *pb.CanaryStatus {
-	return ordered.First(app.Rollout.GetCanaries(), func(c *pb.CanaryStatus) bool { return c.AppId == app.App.GetId() && c.Ready < c.Instances })
-}
-
-// isAtGate reports whether a deployment waits for a release or canaries. The rollout's Ready and Failures then count old instances.
-func isAtGate(r *pb.Rollout) bool { return len(r.GetReleases())+len(r.GetCanaries()) > 0 }
-
-// awaitsPromotion reports whether all canaries are ready, and wait for a user to promote them.
-func awaitsPromotion(r *pb.Rollout) bool {
-	return len(r.GetCanaries()) > 0 && r.PromotionAt == "" && !slices.ContainsFunc(r.Canaries, func(c *pb.CanaryStatus) bool { return c.Ready < c.Instances })
+	return ordered.First(app.Rollout.GetCanaries(), func(c *pb.CanaryStatus) bool { return c.AppId == app.App.GetId() && c.IsIncomplete() })
 }
 
 // endsByItself reports whether a deployment waits for a scheduled promotion or a launched release. Marathon limits these waits itself, so
@@ -101,23 +72,8 @@ func endsByItself(r *pb.Rollout) bool {
 	return r.GetPromotionAt() != "" || slices.ContainsFunc(r.GetReleases(), func(release *pb.Run) bool { return release.State != "waiting" })
 }
 
-// The actions of deployments that try a new version.
-const releaseAction, canaryAction = "ReleaseApplication", "CanaryApplication"
-
-func affected(d *pb.Deployment) []string {
-	return slices.Concat(d.GetAffectedApps(), d.GetAffectedPods())
-}
-
 // isUpdate reports whether an action does more than store a new app.
 func isUpdate(action string) bool { return !strings.HasPrefix(action, "Start") }
-
-// stepOf returns the number of the first step with a matching action for an app or a pod; 0 if there is none. Like CurrentStep, it counts
-// from 1.
-func stepOf(d *pb.Deployment, id string, matches func(action string) bool) int32 {
-	return int32(1 + slices.IndexFunc(d.GetSteps(), func(step *pb.Step) bool {
-		return slices.ContainsFunc(step.Actions, func(a *pb.Action) bool { return cmp.Or(a.GetApp(), a.GetPod()) == id && matches(a.GetAction()) })
-	}))
-}
 
 // awaits reports whether the current step of a deployment or a later one has an action for an app, or for any app if the ID is empty.
 func awaits(d *pb.Deployment, action, id string) bool {

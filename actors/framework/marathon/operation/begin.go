@@ -154,7 +154,7 @@ func beforeOf(app *pb.AppStatus) *pb.Before {
 	version := app.App.GetVersion()
 	return &pb.Before{
 		Version: version, Configuration: definition.ConfigurationOf(app.App), Instances: app.App.GetInstances(), Ports: fixedPorts(app.App),
-		Running: app.Running, Current: countRunning(app, version, true), Deploying: len(app.Deployments) > 0,
+		Running: app.Running, Current: app.CountRunning(version, true), Deploying: len(app.Deployments) > 0,
 		Failures: app.Rollout.GetFailures(), FailedTask: app.LastFailure.GetTaskId(),
 	}
 }
@@ -211,9 +211,9 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 		isReplaceable = isFailing
 	}
 	removesAll, hasAll, fails := true, true, false
-	for _, id := range affected(d) {
+	for _, id := range d.Affected() {
 		t := targets[id]
-		if t != nil && o.scalesStable(t, o.cluster.App(id)) && o.areComplete(without(affected(d), []string{id})) {
+		if t != nil && o.scalesStable(t, o.cluster.App(id)) && o.areComplete(without(d.Affected(), []string{id})) {
 			return true
 		}
 		removesAll, hasAll = removesAll && isRemoved(t), hasAll && t != nil
@@ -225,7 +225,7 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 	case pb.StartOperation_ROLLBACK: // The rollback includes the other incomplete apps. Pods can't be rolled back.
 		return fails && len(d.AffectedPods) == 0
 	case pb.StartOperation_STOP:
-		return fails && hasAll && !awaits(d, releaseAction, "")
+		return fails && hasAll && !awaits(d, pb.ReleaseAction, "")
 	}
 	return fails && (hasAll || len(o.Request.Secrets) > 0)
 }

@@ -127,7 +127,7 @@ func (o *operation) planStop() *pb.Refused {
 		id := app.App.GetId()
 		t := &pb.Target{Id: id, Goal: pb.Target_STOPPED}
 		switch {
-		case definition.Computed(app.App):
+		case app.App.IsComputed():
 			t.Goal = pb.Target_NONE
 			o.note(pb.Note_COMPUTED, id)
 		case isFinishedTool(app): // Scaling would make Marathon forget that it has run.
@@ -147,7 +147,7 @@ func (o *operation) planStop() *pb.Refused {
 		return refused
 	}
 	for _, d := range o.cluster.Deployments() { // Marathon would accept the stop of a release step, because it changes nothing.
-		if at := slices.IndexFunc(apps, func(app *pb.AppStatus) bool { return awaits(d, releaseAction, app.App.GetId()) }); at >= 0 {
+		if at := slices.IndexFunc(apps, func(app *pb.AppStatus) bool { return awaits(d, pb.ReleaseAction, app.App.GetId()) }); at >= 0 {
 			return refuse(conflict, "%s was not stopped, because the deployment %s runs its release; wait for it, or abort it with --force", apps[at].App.GetId(), d.GetId())
 		}
 	}
@@ -159,14 +159,14 @@ func (o *operation) gatedDeployments(apps []*pb.AppStatus) (gated []*pb.GatedDep
 	for _, d := range o.cluster.Deployments() {
 		if !slices.ContainsFunc(apps, func(app *pb.AppStatus) bool {
 			id := app.App.GetId()
-			return awaits(d, releaseAction, "") && stepOf(d, id, isUpdate) > 0 || awaits(d, canaryAction, id)
+			return awaits(d, pb.ReleaseAction, "") && d.StepOf(id, isUpdate) > 0 || awaits(d, pb.CanaryAction, id)
 		}) {
 			continue
 		}
 		one := &pb.GatedDeployment{Id: d.GetId(), Apps: slices.Clone(d.AffectedApps)}
 		if o.cluster.HasActiveRelease(one.Id) {
 			one.Gate = pb.GatedDeployment_RUNNING_RELEASE
-		} else if awaits(d, releaseAction, "") {
+		} else if awaits(d, pb.ReleaseAction, "") {
 			one.Gate = pb.GatedDeployment_RELEASE
 		}
 		gated = append(gated, one)
@@ -212,7 +212,7 @@ func (o *operation) planStart() *pb.Refused {
 	for _, app := range apps {
 		id, version := app.App.GetId(), app.App.GetVersion()
 		t := &pb.Target{Id: id}
-		mayFail := app.LastFailure.GetVersion() == version && countRunning(app, version, false) == 0 // A running task may be about to crash again.
+		mayFail := app.LastFailure.GetVersion() == version && app.CountRunning(version, false) == 0 // A running task may be about to crash again.
 		switch {
 		case app.App.GetInstances() == 0:
 			continue
@@ -235,19 +235,19 @@ func (o *operation) addStart(apps []*pb.AppStatus) (added []int32, refused *pb.R
 	part, starts := &pb.Part{}, false
 	for _, app := range o.withDependencies(apps) {
 		def, id := app.App, app.App.GetId()
-		if def.GetInstances() > 0 || definition.Computed(def) {
+		if def.GetInstances() > 0 || def.IsComputed() {
 			continue
 		}
 		isNamed, instances := o.Request.Group == "" && slices.Contains(apps, app), o.cluster.History(id).LastInstances()
-		hasNoReplicas := definition.IsComposeService(def) && def.VersionInfo != nil && def.VersionInfo.AppliedInstances != nil && def.VersionInfo.GetAppliedInstances() == 0
+		hasNoReplicas := def.IsComposeService() && def.HasNoReplicas()
 		switch {
 		case instances > 0 && (isNamed || !hasNoReplicas):
 			part.Targets, starts = append(part.Targets, &pb.Target{Id: id, Change: scaling(id, instances), Retry: true}), true
-		case isNamed && definition.RunsItself(def):
+		case isNamed && def.RunsItself():
 			return nil, refuseReleaseStep(id)
 		case isNamed:
 			return nil, refuse(invalid, "no stored version of %s has instances; use `troupe app scale %[1]s 1`", id)
-		case definition.RunsItself(def):
+		case def.RunsItself():
 			part.Targets = append(part.Targets, &pb.Target{Id: id, Goal: pb.Target_NONE, Change: scaling(id, 0)})
 		default:
 			o.note(pb.Note_STOPPED, id)
@@ -299,10 +299,10 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	var stopped []*pb.AppStatus
 	for _, app := range apps {
 		switch def := app.App; {
-		case def.GetInstances() > 0 || definition.Computed(def):
-		case definition.RunsItself(def) && o.Request.Group == "":
+		case def.GetInstances() > 0 || def.IsComputed():
+		case def.RunsItself() && o.Request.Group == "":
 			return refuseReleaseStep(def.GetId())
-		case definition.IsComposeService(def):
+		case def.IsComposeService():
 			stopped = append(stopped, app)
 		default:
 			o.note(pb.Note_STOPPED, def.GetId())
@@ -318,7 +318,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	var ids []string // This includes release steps, which have no instances, but need the other apps.
 	for _, app := range apps {
 		id, pod := app.App.GetId(), app.App.Pod != nil
-		if ids = append(ids, id); app.App.GetInstances() > 0 || definition.Computed(app.App) || o.Request.Group == "" && !slices.Contains(stopped, app) {
+		if ids = append(ids, id); app.App.GetInstances() > 0 || app.App.IsComputed() || o.Request.Group == "" && !slices.Contains(stopped, app) {
 			change := &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_RESTART, Together: o.Request.Together}
 			previous = []int32{o.add(&pb.Part{Targets: []*pb.Target{{Id: id, Pod: pod, Change: change}}, After: previous})}
 		}

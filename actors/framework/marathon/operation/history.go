@@ -28,8 +28,8 @@ func (h History) LastWorking(stopped bool) string {
 	for i, def := range h.Versions {
 		switch {
 		case h.wasLeft(i):
-		case i == 0 || !h.IsComplete(i) || h.haveSameConfiguration(i, 0) && (definition.Computed(def) || def.GetInstances() == h.Versions[0].GetInstances()):
-		case !h.isStopped(i), stopped && h.wasStarted(i):
+		case i == 0 || !h.IsComplete(i) || h.haveSameConfiguration(i, 0) && (def.IsComputed() || def.GetInstances() == h.Versions[0].GetInstances()):
+		case !h.IsStopped(i), stopped && h.wasStarted(i):
 			return def.GetVersion()
 		case stopped:
 			untried = cmp.Or(untried, def.GetVersion())
@@ -46,7 +46,7 @@ func (h History) BeforeScaling(version string) string {
 		switch same := h.haveSameConfiguration(0, i); {
 		case !same && i == at:
 			return ""
-		case !same && h.IsComplete(i) && !h.isStopped(i) && !h.wasLeft(i):
+		case !same && h.IsComplete(i) && !h.IsStopped(i) && !h.wasLeft(i):
 			return h.Versions[i].GetVersion()
 		}
 	}
@@ -56,13 +56,13 @@ func (h History) BeforeScaling(version string) string {
 // LastInstances returns the number of members or instances in the newest version that has any. It is 0 for a release step.
 func (h History) LastInstances() int32 {
 	for _, def := range h.Versions {
-		if definition.RunsItself(def) {
+		if def.RunsItself() {
 			break
 		}
 		if def.GetMembers() > 0 {
 			return def.GetMembers()
 		}
-		if def.GetInstances() > 0 && !definition.Computed(def) {
+		if def.GetInstances() > 0 && !def.IsComputed() {
 			return def.GetInstances()
 		}
 	}
@@ -111,13 +111,13 @@ func (h History) wasLeft(i int) bool {
 	return false
 }
 
-// isStopped reports whether the ith version runs nothing.
-func (h History) isStopped(i int) bool { return i < len(h.Versions) && isStopped(h.Versions[i]) }
+// IsStopped reports whether the ith version runs nothing.
+func (h History) IsStopped(i int) bool { return i < len(h.Versions) && h.Versions[i].IsStopped() }
 
 // wasStarted reports whether an earlier version had instances with the configuration of the ith one.
 func (h History) wasStarted(i int) bool {
 	for j := i + 1; j < len(h.Versions); j++ {
-		if h.IsComplete(j) && !h.isStopped(j) && h.haveSameConfiguration(i, j) {
+		if h.IsComplete(j) && !h.IsStopped(j) && h.haveSameConfiguration(i, j) {
 			return true
 		}
 	}

@@ -38,7 +38,7 @@ func TestLastWorking(t *testing.T) {
 		"a1 a0 b0 c0 c2":   "a1",
 	} {
 		h, names := historyOf(history)
-		if got := names[h.LastWorking(h.isStopped(0))]; got != want {
+		if got := names[h.LastWorking(h.IsStopped(0))]; got != want {
 			t.Errorf("%s: got %q, want %q", history, got, want)
 		}
 	}

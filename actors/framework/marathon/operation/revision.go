@@ -79,8 +79,8 @@ func (o *operation) mayHaveConverted(part *pb.Part, t *pb.Target) bool {
 		return false
 	}
 	d := o.cluster.Deployment(first(app.Deployments))
-	isReached := stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() && !isAtGate(app.Rollout)
-	isBetweenCrashes := t.Id == part.Failure.AppId && !definition.IsChecked(app.App, false)
+	isReached := d.StepOf(t.Id, isUpdate) <= d.GetCurrentStep() && !app.Rollout.IsAtGate()
+	isBetweenCrashes := t.Id == part.Failure.AppId && !app.App.IsChecked(false)
 	if !t.Complete && (!isReached || isBetweenCrashes || app.Rollout.GetReady() == 0) {
 		return false
 	}

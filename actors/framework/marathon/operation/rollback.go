@@ -59,7 +59,7 @@ func (o *operation) isFaultOfVersion(failure *pb.Failure) bool {
 // isComplete reports whether all instances of an app are ready, and its deployment has reached it.
 func (o *operation) isComplete(app *pb.AppStatus) bool {
 	d := o.cluster.Deployment(first(app.Deployments))
-	return app.Rollout.GetReady() >= app.App.GetInstances() && stepOf(d, app.App.GetId(), isUpdate) <= d.GetCurrentStep()
+	return app.Rollout.GetReady() >= app.App.GetInstances() && d.StepOf(app.App.GetId(), isUpdate) <= d.GetCurrentStep()
 }
 
 // wasUndone reports whether the abort of its deployment has given an app its previous definition.
@@ -137,7 +137,7 @@ func (o *operation) awaitsReplacement(t *pb.Target, app *pb.AppStatus) bool {
 		return false
 	}
 	if canaries := unreadyCanaries(app); canaries != nil {
-		return countRunning(app, t.Version, true) < canaries.Instances
+		return app.CountRunning(t.Version, true) < canaries.Instances
 	}
 	if app.Rollout.GetPhase() == pb.RolloutRecord_PENDING { // It has only old instances.
 		return app.Running+app.Finished < t.Before.GetInstances()
@@ -165,7 +165,7 @@ func (o *operation) isStartingOnVolume(t *pb.Target) bool {
 func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
 	var started int32
 	for _, task := range app.GetTasks() {
-		if isLive(task) && task.GetState() != "TASK_STAGING" && task.GetVersion() >= definition.ConfigurationOf(app.App) {
+		if task.IsLive() && task.GetState() != "TASK_STAGING" && task.GetVersion() >= definition.ConfigurationOf(app.App) {
 			started++
 		}
 	}
@@ -197,7 +197,7 @@ func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb
 			reasons[t.Id], restored = pb.Target_PREDECESSOR, append(restored, t)
 		case o.isRevised(t):
 			reasons[t.Id], restored = pb.Target_REVISED, append(restored, t)
-		case definition.RunsItself(app.App):
+		case app.App.RunsItself():
 			steps = append(steps, t)
 		default:
 			kept = append(kept, t)
@@ -210,7 +210,7 @@ func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb
 	for i := 0; i < len(restored); i++ {
 		other := restored[i]
 		kept = slices.DeleteFunc(kept, func(t *pb.Target) bool {
-			follows := definition.IsComposeService(definitions[t.Id]) && (definition.IsComposeService(definitions[other.Id]) && sharesImage(t, other) || tradePorts(t, other))
+			follows := definitions[t.Id].IsComposeService() && (definitions[other.Id].IsComposeService() && sharesImage(t, other) || tradePorts(t, other))
 			if follows {
 				reasons[t.Id], restored = pb.Target_RELATED, append(restored, t)
 			}
@@ -219,7 +219,7 @@ func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb
 	}
 	for _, step := range steps {
 		if step.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && !slices.ContainsFunc(kept, func(t *pb.Target) bool {
-			return definition.IsComposeService(definitions[t.Id]) && sharesImage(step, t)
+			return definitions[t.Id].IsComposeService() && sharesImage(step, t)
 		}) {
 			reasons[step.Id] = pb.Target_RELATED
 		}
@@ -276,7 +276,7 @@ func (o *operation) restoring(part *pb.Part, t *pb.Target, reason pb.Target_Reas
 	}
 	restored := restoration(t.Id, version, reason)
 	restored.Retry = hasOtherSecrets
-	if step := h.Versions[at]; hasOtherSecrets && definition.RunsItself(step) && definition.IsComposeService(step) { // The step may have stored the new secrets, so it runs again.
+	if step := h.Versions[at]; hasOtherSecrets && step.RunsItself() && step.IsComposeService() { // The step may have stored the new secrets, so it runs again.
 		step = proto.CloneOf(step)
 		step.Version, step.VersionInfo, step.Labels[pb.SecretsLabel] = nil, nil, o.now()
 		restored.Change, restored.Reason = &pb.AppChange{App: step, Kind: pb.AppChange_RESTORE}, pb.Target_REPEATED
@@ -351,7 +351,7 @@ func (o *operation) planRestore() *pb.Refused {
 	id, version := app.App.GetId(), o.Request.Version
 	h := o.cluster.History(id)
 	if version == "" {
-		if version = h.LastWorking(h.isStopped(0)); version == "" {
+		if version = h.LastWorking(h.IsStopped(0)); version == "" {
 			return refuse(invalid, "%s has no earlier version that worked", id)
 		}
 	}
@@ -368,7 +368,7 @@ func (o *operation) planRestore() *pb.Refused {
 	deployed := o.cluster.Deployment(first(app.Deployments)).GetAffectedApps()
 	for _, other := range deployed {
 		status, h := o.cluster.App(other), o.cluster.History(other)
-		switch earlier, former := h.LastWorking(h.isStopped(0)), o.cluster.Replaced(other); {
+		switch earlier, former := h.LastWorking(h.IsStopped(0)), o.cluster.Replaced(other); {
 		case planned[other] || status == nil:
 		case former != nil && earlier == "" && !planned[former.GetId()] && canRevertTo(status.App, former):
 			change := &pb.AppChange{App: former, Kind: pb.AppChange_RESTORE, AcceptedWriters: deployed}
@@ -385,13 +385,13 @@ func (o *operation) planRestore() *pb.Refused {
 // port with that service in their last update. If such a service has no earlier version, it is stopped instead.
 func (o *operation) addPortPartners(part *pb.Part, latest, former *pb.App) {
 	own := &pb.Target{Before: &pb.Before{Ports: fixedPorts(latest)}, Ports: fixedPorts(former)}
-	if !definition.IsComposeService(latest) || slices.Equal(own.Ports, own.Before.Ports) {
+	if !latest.IsComposeService() || slices.Equal(own.Ports, own.Before.Ports) {
 		return
 	}
 	project := appid.Parent(latest.GetId())
 	var others []*pb.App
 	for _, id := range o.cluster.Apps(project) {
-		if other := o.cluster.App(id).GetApp(); id != latest.GetId() && appid.Parent(id) == project && definition.IsComposeService(other) && other.GetInstances() > 0 {
+		if other := o.cluster.App(id).GetApp(); id != latest.GetId() && appid.Parent(id) == project && other.IsComposeService() && other.GetInstances() > 0 {
 			others = append(others, other)
 		}
 	}

@@ -22,7 +22,7 @@ type slotHolder interface {
 func (o *operation) scalesStable(t *pb.Target, app *pb.AppStatus) bool {
 	r := app.GetRollout()
 	return o.Request.Kind == pb.StartOperation_CHANGE && t.GetRetry() && len(o.Request.Settings.GetImages()) == 0 &&
-		r.GetPhase() == pb.RolloutRecord_FAILED && len(r.Held) > 0 && !isAtGate(r)
+		r.GetPhase() == pb.RolloutRecord_FAILED && len(r.Held) > 0 && !r.IsAtGate()
 }
 
 // outcomeOfScaling is outcome for a target that scalesStable. applies is false for others, and if the app needs instances of the failed
@@ -51,7 +51,7 @@ func keepScaling(t *pb.Target, app *pb.AppStatus, h History) {
 		return
 	}
 	stable := proto.CloneOf(h.Versions[h.index(t.RestoredVersion)])
-	if !definition.Computed(stable) && !definition.Computed(app.App) && !definition.HasMembers(stable) && !appdata.Writes(stable) {
+	if !stable.IsComputed() && !app.App.IsComputed() && !definition.HasMembers(stable) && !appdata.Writes(stable) {
 		definition.SetInstances(stable, instances)
 		t.Change = &pb.AppChange{App: stable, Kind: pb.AppChange_RESTORE}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -25,7 +24,7 @@ func Successors(removed *pb.App, before, after map[string]*pb.App) (found []*pb.
 // takeover returns the first resource that the change of an app takes from a removed app. Ports and host paths count only if the
 // removed app is a Compose service. Other apps may share them, for example a folder for logs.
 func takeover(removed, before, after *pb.App) (resource pb.Successor_Resource, takes bool) {
-	isService := definition.IsComposeService(removed)
+	isService := removed.IsComposeService()
 	switch {
 	case isService && appid.Parent(removed.GetId()) == appid.Parent(after.GetId()) && haveCommon(fixedPorts(removed), without(fixedPorts(after), fixedPorts(before))):
 		return pb.Successor_PORT, true

@@ -46,7 +46,7 @@ func (o *operation) judge(part *pb.Part) {
 		if t.Version != version || t.DeploymentId != deploymentID { // It now waits for another change, which may already have ended.
 			o.wakeAfter(instant)
 		}
-		old := max(countRunning(app, t.Version, false), int32(rollout.Count(app.GetRollout().GetHeld()))) // Restarts in held slots are no progress.
+		old := max(app.CountRunning(t.Version, false), int32(rollout.Count(app.GetRollout().GetHeld()))) // Restarts in held slots are no progress.
 		if endsByItself(app.GetRollout()) {
 			old = atGate
 		}
@@ -71,7 +71,7 @@ func (o *operation) judge(part *pb.Part) {
 }
 
 func (o *operation) isPaused(t *pb.Target) bool {
-	return t.Goal == pb.Target_DEPLOYED && awaitsPromotion(o.cluster.App(t.Id).GetRollout())
+	return t.Goal == pb.Target_DEPLOYED && o.cluster.App(t.Id).GetRollout().AwaitsPromotion()
 }
 
 // stall handles a part without progress. The part fails only if a rollback follows and no hold applies. Without a rollback, the part
@@ -92,7 +92,7 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 		}
 	}
 	d := o.cluster.Deployment(part.DeploymentId)
-	isReached := func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() } // Later apps wait for these.
+	isReached := func(t *pb.Target) bool { return d.StepOf(t.Id, isUpdate) <= d.GetCurrentStep() } // Later apps wait for these.
 	isLate := func(t *pb.Target) bool {
 		app := o.cluster.App(t.Id)
 		return isReached(t) && (app == nil || !o.isComplete(app) || unreadyCanaries(app) != nil)
@@ -121,7 +121,7 @@ func (o *operation) outcome(t *pb.Target, app *pb.AppStatus) (done bool, failure
 		if app.GetApp().GetInstances() > 0 {
 			return false, &pb.Failure{Kind: pb.Failure_REPLACED}
 		}
-		return !slices.ContainsFunc(app.GetTasks(), isLive) && len(affected(d)) != 1, nil
+		return !slices.ContainsFunc(app.GetTasks(), (*pb.Task).IsLive) && len(d.Affected()) != 1, nil
 	}
 	abort := app.GetRollout().GetAbort()
 	if app == nil {
@@ -132,7 +132,7 @@ func (o *operation) outcome(t *pb.Target, app *pb.AppStatus) (done bool, failure
 		return false, &pb.Failure{Kind: pb.Failure_ABORTED, Abort: abort}
 	case app == nil:
 		return false, &pb.Failure{Kind: pb.Failure_DELETED}
-	case !t.Pod || isAtGate(app.Rollout):
+	case !t.Pod || app.Rollout.IsAtGate():
 		return o.outcomeOfApp(t, app)
 	case len(app.Deployments) > 0 && hasFailed(app.Rollout, app.Rollout.GetFailures()):
 		return false, crashOf(app, app.Rollout.GetFailures())
@@ -154,8 +154,8 @@ func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, fa
 	failures, hasCrashed := failuresOf(t, app, deploying)
 	isNew := t.Before.GetRunning() == 0
 	switch {
-	case deploying && isAtGate(app.Rollout): // Marathon aborts the deployment if the gate fails.
-		return awaitsPromotion(app.Rollout), nil
+	case deploying && app.Rollout.IsAtGate():
+		return app.Rollout.AwaitsPromotion(), nil
 	case !deploying && definition.GetVersion() > t.Version:
 		return o.outcomeOfReplaced(t, app)
 	case !deploying && len(app.Deployments) > 0: // Another deployment continues the change.
@@ -204,7 +204,7 @@ func hasFailed(r *pb.Rollout, failures int32) bool {
 
 // launchesNothing reports whether a change only stops instances, so that no failure counts against it.
 func launchesNothing(t *pb.Target, def *pb.App) bool {
-	if definition.Computed(def) || definition.RunsItself(def) {
+	if def.IsComputed() || def.RunsItself() {
 		return false
 	}
 	return def.GetInstances() == 0 || def.GetInstances() < t.Before.GetInstances() && definition.ConfigurationOf(def) == t.Before.Configuration
@@ -225,12 +225,12 @@ func failuresOf(t *pb.Target, app *pb.AppStatus, deploying bool) (count int32, h
 
 // hasSettled reports whether the instances of an app without a deployment have shown that they work.
 func (o *operation) hasSettled(t *pb.Target, app *pb.AppStatus) bool {
-	running, wanted := countRunning(app, t.Version, true), app.App.GetInstances()
-	if definition.Computed(app.App) { // The change doesn't fail if some instances lack resources.
+	running, wanted := app.CountRunning(t.Version, true), app.App.GetInstances()
+	if app.App.IsComputed() { // The change doesn't fail if some instances lack resources.
 		wanted = min(wanted, running)
 	}
 	switch {
-	case definition.IsChecked(app.App, false): // A repeated change has no deployment that waits for the checks.
+	case app.App.IsChecked(false):
 		return !t.Retry || !t.Repeated || app.Rollout.GetReady() >= wanted
 	case app.Finished >= wanted, app.LastFailure.GetVersion() == t.Version && app.LastFailure.GetState() == "TASK_FINISHED":
 		return true
@@ -251,7 +251,7 @@ func (o *operation) outcomeOfReplaced(t *pb.Target, app *pb.AppStatus) (done boo
 		return true, nil
 	}
 	own, latest := h.index(t.Version), h.index(app.App.GetVersion())
-	if own < 0 || latest < 0 || !h.IsComplete(latest) || h.isStopped(latest) || !h.haveSameConfiguration(own, latest) || definition.ConfigurationOf(app.App) < t.Version {
+	if own < 0 || latest < 0 || !h.IsComplete(latest) || h.IsStopped(latest) || !h.haveSameConfiguration(own, latest) || definition.ConfigurationOf(app.App) < t.Version {
 		return false, &pb.Failure{Kind: pb.Failure_REPLACED}
 	}
 	t.Version, t.DeploymentId = app.App.GetVersion(), cmp.Or(first(app.Deployments), t.DeploymentId)

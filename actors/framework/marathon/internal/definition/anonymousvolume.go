@@ -46,7 +46,7 @@ func AdjustAnonymousVolumes(a *pb.App) {
 		return
 	}
 	before := len(a.Container.Volumes)
-	if a.GetInstances() > 1 || Computed(a) || Resident(a) || HasMembers(a) || a.GetUpgradeStrategy().GetCanary() != nil {
+	if a.GetInstances() > 1 || a.IsComputed() || Resident(a) || HasMembers(a) || a.GetUpgradeStrategy().GetCanary() != nil {
 		if hasAnonymousVolumes(a) {
 			a.Container = withoutAnonymousVolumes(a).Container
 		}

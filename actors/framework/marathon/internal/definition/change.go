@@ -127,7 +127,7 @@ func (c Change) requestedInstances() *int32 {
 // KeepComputedNumbers gives new definitions the present computed numbers of their apps, unless a client has set others.
 func KeepComputedNumbers(changes ...Change) {
 	for _, c := range changes {
-		if !Computed(c.After) {
+		if !c.After.IsComputed() {
 			continue
 		}
 		instances := c.Before.GetInstances()
@@ -163,7 +163,7 @@ func AdjustMembers(c Change) {
 
 // CheckRequestedInstances refuses a number that a client can't set.
 func CheckRequestedInstances(p *refusal.Problems, c Change) {
-	if !Computed(c.After) || c.requestedInstances() == nil {
+	if !c.After.IsComputed() || c.requestedInstances() == nil {
 		return
 	}
 	requested, policy := *c.requestedInstances(), c.After.GetAutoscale()

@@ -10,7 +10,7 @@ import (
 
 func completeHealthCheck(check *pb.HealthCheck, hasPorts bool) {
 	values.OrDefault(&check.Protocol, "HTTP")
-	if IsOfImage(check) {
+	if check.IsOfImage() {
 		values.OrDefault(&check.GracePeriodSeconds, 0)
 		values.OrDefault(&check.DelaySeconds, 0)
 		values.OrDefault(&check.MaxConsecutiveFailures, 0)
@@ -84,17 +84,13 @@ func IsPerformedByExecutor(check *pb.HealthCheck) bool {
 
 // runsCommand reports whether the check runs a command in the task's container, and therefore has no port.
 func runsCommand(check *pb.HealthCheck) bool {
-	return check.GetProtocol() == "COMMAND" || IsOfImage(check)
+	return check.GetProtocol() == "COMMAND" || check.IsOfImage()
 }
-
-// IsOfImage reports whether the check is the HEALTHCHECK of the app's image. If the image has none, it always passes.
-func IsOfImage(check *pb.HealthCheck) bool { return check.GetProtocol() == "IMAGE" }
 
 // IsChecked reports whether checks determine when an instance is ready. Readiness checks run only during a deployment. An image may have
 // no check, and is then healthy as soon as it runs.
 func IsChecked(a *pb.App, inDeployment bool) bool {
-	return inDeployment && len(a.GetReadinessChecks()) > 0 ||
-		slices.ContainsFunc(a.GetHealthChecks(), func(check *pb.HealthCheck) bool { return !IsOfImage(check) })
+	return a.IsChecked(inDeployment)
 }
 
 // EffectiveChecks returns the number of health checks that are performed: an executor performs only one per task.

@@ -39,7 +39,7 @@ func (s Settings) addDefaults(a *pb.App) {
 	values.OrDefault(&a.KillSelection, YoungestFirst)
 	if a.UnreachableStrategy == nil {
 		a.UnreachableStrategy = s.replacedAtOnce
-		if Stateful(a) {
+		if a.IsStateful() {
 			a.UnreachableStrategy = structpb.NewStringValue(disabled)
 		}
 	}

@@ -39,5 +39,5 @@ func (c Change) PullsNewImage() bool { return c.OtherImage && len(c.Images) > 0 
 // KeepsDigest reports whether only a pull can change the digest of a tag in this change.
 func (c Change) KeepsDigest(t Tag) bool {
 	policy := c.After.GetLabels()[pb.PullPolicyLabel]
-	return !t.refreshed || policy == "missing" || policy == "never" || !t.ForcePull && (IsComposeService(c.After) || images.IsPushed(t.Name) && !c.Restart)
+	return !t.refreshed || policy == "missing" || policy == "never" || !t.ForcePull && (c.After.IsComposeService() || images.IsPushed(t.Name) && !c.Restart)
 }

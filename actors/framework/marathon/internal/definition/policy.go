@@ -10,10 +10,10 @@ import (
 )
 
 // Computed reports whether Marathon determines the number of an app's instances.
-func Computed(a *pb.App) bool { return a.GetEveryAgent() || a.GetAutoscale() != nil }
+func Computed(a *pb.App) bool { return a.IsComputed() }
 
 // isPinned reports whether the instances of an app have volumes that a replacement couldn't use while they run.
-func isPinned(a *pb.App) bool { return Stateful(a) || Exclusive(a) }
+func isPinned(a *pb.App) bool { return a.IsStateful() || Exclusive(a) }
 
 // SetInstances sets the number of instances of an app or a pod.
 func SetInstances(a *pb.App, instances int32) {
@@ -68,15 +68,15 @@ const (
 // RunsItself reports whether an app consists only of its release. It is then a prerequisite of the apps that depend on
 // it, and runs before each of their new versions.
 func RunsItself(a *pb.App) bool {
-	return a.GetRelease() != nil && a.Release.Cmd == nil && len(a.Release.Args) == 0
+	return a.RunsItself()
 }
 
 // IsComposeService reports whether an app was converted from a Compose file.
-func IsComposeService(definition *pb.App) bool { return definition.GetLabels()[pb.ComposeLabel] != "" }
+func IsComposeService(definition *pb.App) bool { return definition.IsComposeService() }
 
 // IsProtected reports whether the domains of a definition require a password or an allowed address.
 func IsProtected(definition *pb.App) bool {
-	return definition.GetLabels()[pb.PasswordLabel]+definition.GetLabels()[pb.AllowLabel] != ""
+	return definition.IsProtected()
 }
 
 // disabled is the unreachableStrategy of apps whose tasks are never replaced while they may still be running.

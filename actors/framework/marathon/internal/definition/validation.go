@@ -198,7 +198,7 @@ func validateUnreachable(p *refusal.Problems, a *pb.App) {
 	if inactive, expunge, _ := UnreachableTimeouts(a); inactive > expunge {
 		p.Add(at, "inactiveAfterSeconds must not exceed expungeAfterSeconds: a task is replaced first and given up later")
 	}
-	if Stateful(a) {
+	if a.IsStateful() {
 		p.Add(at, `expected "%s": the volumes of the task are where it is`, disabled)
 	}
 }

@@ -17,7 +17,7 @@ func validateHealthChecks(p *refusal.Problems, a *pb.App) {
 	for i, check := range a.GetHealthChecks() {
 		at := fmt.Sprintf("/healthChecks(%d)", i)
 		validateHealthCheck(p, at, a, check)
-		if IsOfImage(check) && slices.ContainsFunc(a.GetHealthChecks(), func(other *pb.HealthCheck) bool { return other != check && IsPerformedByExecutor(other) }) {
+		if check.IsOfImage() && slices.ContainsFunc(a.GetHealthChecks(), func(other *pb.HealthCheck) bool { return other != check && IsPerformedByExecutor(other) }) {
 			p.Add(at, "a check of the type IMAGE can only be combined with checks of the types %s", strings.Join(protocols[:3], ", "))
 		}
 		// The executor runs only the first of several command checks.
@@ -36,9 +36,9 @@ func validateHealthCheck(p *refusal.Problems, at string, a *pb.App, check *pb.He
 		return
 	}
 	switch {
-	case IsOfImage(check) && a.GetContainer().GetType() != TypeDocker:
+	case check.IsOfImage() && a.GetContainer().GetType() != TypeDocker:
 		p.Add(at+"/protocol", "IMAGE requires a container of type %s", TypeDocker)
-	case IsOfImage(check) && check.Command != nil:
+	case check.IsOfImage() && check.Command != nil:
 		p.Add(at+"/command", "IMAGE runs the command of the image; use the protocol COMMAND for another one")
 	case check.GetProtocol() == "COMMAND" && (check.GetCommand().GetValue() == "") == (len(check.GetCommand().GetArgv()) == 0):
 		p.Add(at+"/command", "expected {\"value\": \"…\"} with the command to run")

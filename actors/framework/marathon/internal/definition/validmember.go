@@ -50,7 +50,7 @@ func (s Settings) validateMembers(p *refusal.Problems, a *pb.App) {
 	if last := MemberName(a.GetId(), a.GetMembers()-1); len(last) > longestMemberName {
 		p.Add("/id", "the host name %s has %d characters, over the limit of %d", last, len(last), longestMemberName)
 	}
-	if check := ordered.First(a.HealthChecks, IsPerformedByExecutor); check == nil || IsOfImage(check) {
+	if check := ordered.First(a.HealthChecks, IsPerformedByExecutor); check == nil || check.IsOfImage() {
 		p.Add("/healthChecks", "members need a check that the agent runs, with one of the protocols %s; in a Compose file, add a healthcheck with a test",
 			strings.Join(protocols[3:7], ", "))
 	}

@@ -87,8 +87,8 @@ func validateEveryAgent(p *refusal.Problems, a *pb.App) {
 		}
 	}
 	refuseIf(a.Autoscale != nil, "autoscale: the agents determine the number of instances")
-	refuseIf(Stateful(a), "persistent volumes; use a hostPath")
-	refuseIf(Exclusive(a) && !Stateful(a), "a volume that only one instance can use")
+	refuseIf(a.IsStateful(), "persistent volumes; use a hostPath")
+	refuseIf(Exclusive(a) && !a.IsStateful(), "a volume that only one instance can use")
 	refuseIf(a.GetUpgradeStrategy().GetCanary() != nil, "canaries: an agent has only one instance")
 	refuseIf(a.Labels[single] == "true", "the label "+single)
 	for n, texts := range a.GetConstraints() {
@@ -175,7 +175,7 @@ func validateRelease(p *refusal.Problems, a *pb.App) {
 		return
 	}
 	ValidateRunCommand(p, "/release", release.Cmd, release.Args)
-	if RunsItself(a) && (a.GetInstances() > 0 || a.GetEveryAgent() || a.Autoscale != nil) {
+	if a.RunsItself() && (a.GetInstances() > 0 || a.IsComputed()) {
 		p.Add("/release", "expected cmd or args; only an app with 0 instances runs its own command as the release")
 	}
 	if release.TimeoutSeconds != nil && !(release.GetTimeoutSeconds() > 0) {

@@ -14,7 +14,7 @@ import (
 
 // Stateful reports whether an app has persistent volumes, with or without a name. Its instances can't move.
 func Stateful(a *pb.App) bool {
-	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.Persistent != nil })
+	return a.IsStateful()
 }
 
 // Resident reports whether each instance of an app has its own persistent volumes, which have no names.

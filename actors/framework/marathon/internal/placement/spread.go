@@ -5,7 +5,6 @@ import (
 	"iter"
 	"time"
 
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 )
 
@@ -101,7 +100,7 @@ func (p *Placer) Choose(now time.Time, sp *Spread, from *Offers, affinity Affini
 		}
 	}
 	var least placementCost
-	need, pinned := p.NeedsOf(sp.demand.Definition()), definition.Stateful(sp.demand.Definition())
+	need, pinned := p.NeedsOf(sp.demand.Definition()), sp.demand.Definition().IsStateful()
 	cpus, mem := need.CPUs(), need.Mem()
 	for _, one := range from.List {
 		isHopeless := !pinned && (one.cpus < cpus || one.mem < mem) || affinity.HasVolumes && one.Offer.GetAgentId().GetValue() != affinity.VolumeAgent

@@ -159,7 +159,7 @@ func (e *Eviction) Victims() (ids []string) {
 
 // preemptible reports whether instances of a definition can be victims. Those with volumes can't run elsewhere.
 func preemptible(def *pb.App) bool {
-	return def != nil && !definition.Stateful(def) && !def.GetEveryAgent()
+	return def != nil && !def.IsStateful() && !def.GetEveryAgent()
 }
 
 // add considers an instance on the agent for a claimant with a priority and fixed ports.

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -118,7 +117,7 @@ func (p Project) Modified(c Cluster) []string {
 	ids := p.uncommitted(c)
 	for _, a := range p.newest(isCommitted).GetApps() {
 		latest, revised := c.Definition(a.Id), c.Version(a.Id, a.Version)
-		if latest != revised && (!areAlike(latest, revised, c) || !definition.Computed(latest) && latest.GetInstances() != revised.GetInstances()) {
+		if latest != revised && (!areAlike(latest, revised, c) || !latest.IsComputed() && latest.GetInstances() != revised.GetInstances()) {
 			ids = append(ids, a.Id)
 		}
 	}

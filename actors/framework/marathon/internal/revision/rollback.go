@@ -137,7 +137,7 @@ func (p Project) wasRejected(r, later *pb.Revision, c Cluster) bool {
 // withSizeOf returns a copy of an earlier definition with the present numbers of instances and members. latest can be nil.
 func withSizeOf(latest, earlier *pb.App) *pb.App {
 	earlier = proto.CloneOf(earlier)
-	if latest != nil && definition.RunsItself(latest) == definition.RunsItself(earlier) && definition.HasMembers(latest) == definition.HasMembers(earlier) {
+	if latest != nil && latest.RunsItself() == earlier.RunsItself() && definition.HasMembers(latest) == definition.HasMembers(earlier) {
 		definition.SetInstances(earlier, latest.GetInstances())
 		earlier.Members = latest.Members
 		definition.AdjustAnonymousVolumes(earlier)

@@ -127,7 +127,7 @@ func (v *Volumes) Mounts(def *pb.App, instance bool) (mounts []namedvolume.Mount
 			if mount.Exclusive = def.GetId(); volume.GetMode() != "RO" {
 				mount.Version, mount.Layout = def.GetVersionInfo().GetLastConfigChangeAt(), layoutOf(def, g.GetName())
 			}
-		} else if instance && def.GetInstances() == 1 && !definition.Computed(def) {
+		} else if instance && def.GetInstances() == 1 && !def.IsComputed() {
 			mount.Sole = def.GetId()
 		}
 		mounts = append(mounts, mount)

@@ -37,7 +37,7 @@ func executorsCheck(def *pb.App, check *pb.HealthCheck, ports []int32) *mesos.He
 	if check.GetMaxConsecutiveFailures() == 0 {
 		info.ConsecutiveFailures = new(uint32(math.MaxUint32)) // Failures never kill the task.
 	}
-	if definition.IsOfImage(check) { // The agent spaces and limits the attempts, because only it knows the image.
+	if check.IsOfImage() { // The agent spaces and limits the attempts, because only it knows the image.
 		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), imageCheck(check)
 		info.IntervalSeconds, info.TimeoutSeconds = new(min(check.GetIntervalSeconds(), 1)), new(0.0)
 		return info
