@@ -114,6 +114,19 @@ func (s *Store) WrappedKey(ctx context.Context) (*local.WrappedDataKey, error) {
 	})
 }
 
+// CheckProtection returns an error if the masters have no file that could wrap a data key.
+func (s *Store) CheckProtection() error {
+	if s.protection.File == "" && !s.protection.Transient {
+		return errNoSharedKey
+	}
+	return nil
+}
+
+// IsKeyExported reports whether an operator has a file with the data key.
+func (s *Store) IsKeyExported(ctx context.Context) (bool, error) {
+	return locked(ctx, s, func() (bool, error) { return s.stored.GetExported(), nil })
+}
+
 // MarkExported records that an operator has a file with the data key that has this ID.
 func (s *Store) MarkExported(ctx context.Context, id string) error {
 	_, err := locked(ctx, s, func() (any, error) {

@@ -133,7 +133,7 @@ func (p Protection) wrap(key *Key, stored *local.DataKey) (*local.DataKey, error
 		return next, nil
 	}
 	if p.File == "" {
-		return nil, errors.New("the masters share no key for secrets; start all of them with --secrets_key=FILE, with the same random content")
+		return nil, errNoSharedKey
 	}
 	wrapping, err := wrappingKey(p.File)
 	if errors.Is(err, fs.ErrNotExist) && p.Create != nil {
@@ -167,3 +167,5 @@ func Unwrap(stored *local.DataKey, files []string) (key *Key, file string, err e
 	}
 	return nil, "", errors.Join(reasons...)
 }
+
+var errNoSharedKey = errors.New("the masters share no key for secrets; start all of them with --secrets_key=FILE, with the same random content")

@@ -45,7 +45,8 @@ func (s *Store) Commit(ctx context.Context) error {
 
 // Prepare stores a value of an existing secret for the revision that the group and the key of prepared identify. It completes prepared.
 func (s *Store) Prepare(ctx context.Context, who rights.Set, name string, value []byte, prepared *local.PreparedValue) (*local.SecretInfo, error) {
-	if err := cmp.Or(references.CheckRevision(prepared.Group, prepared.Key), secrets.CheckScope(name, prepared.Group, false)); err != nil {
+	user := secrets.User{Group: prepared.Group, Service: secrets.ServiceOf(name)}
+	if err := cmp.Or(references.CheckRevision(prepared.Group, prepared.Key), user.Check(name)); err != nil {
 		return nil, refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
 	if len(value) > MaxValueBytes {

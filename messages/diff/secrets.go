@@ -38,6 +38,26 @@ func (s *Secrets) Add(name, value, text string) {
 	}
 }
 
+// Hide records a text that is hidden wherever it occurs, unless it is short enough to occur by chance.
+func (s *Secrets) Hide(text string) {
+	if len(text) >= shortestValue {
+		s.texts = append(s.texts, text)
+	}
+}
+
+// HiddenIn returns the sorted names of the variables whose values Differences would hide, completely or partly.
+func (s Secrets) HiddenIn(variables map[string]any) (names []string) {
+	s = s.with(variables)
+	for name, value := range variables {
+		text, _ := value.(string)
+		if _, masked := s.maskChange(name, nil, text); text != "" && masked != text {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // Merge adds the secrets of other definitions.
 func (s *Secrets) Merge(other Secrets) {
 	s.values, s.texts = slices.Concat(s.values, other.values), slices.Concat(s.texts, other.texts)

@@ -538,7 +538,9 @@ type SecretList struct {
 	// Some agents may have a --secret_resolver, which can provide secrets that are not listed.
 	Resolvers bool `protobuf:"varint,2,opt,name=resolvers" json:"resolvers,omitempty"`
 	// If not empty, values can be neither read nor set for this reason.
-	Problem       string `protobuf:"bytes,3,opt,name=problem" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,3,opt,name=problem" json:"problem,omitempty"`
+	// Only with storage=true. Masters before 0.5.0 omit it, and give the secrets of a service to its whole group.
+	Storage       *SecretStorage `protobuf:"bytes,4,opt,name=storage" json:"storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,6 +596,68 @@ func (x *SecretList) GetProblem() string {
 	return ""
 }
 
+func (x *SecretList) GetStorage() *SecretStorage {
+	if x != nil {
+		return x.Storage
+	}
+	return nil
+}
+
+// How a cluster is set up for secrets.
+type SecretStorage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The setting that keeps the masters from storing secrets, or from providing them to all agents; empty if there is none.
+	Obstacle string `protobuf:"bytes,1,opt,name=obstacle" json:"obstacle,omitempty"`
+	// An operator has a file with the data key.
+	KeyExported   bool `protobuf:"varint,2,opt,name=key_exported,json=keyExported" json:"key_exported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretStorage) Reset() {
+	*x = SecretStorage{}
+	mi := &file_local_secrets_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretStorage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretStorage) ProtoMessage() {}
+
+func (x *SecretStorage) ProtoReflect() protoreflect.Message {
+	mi := &file_local_secrets_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretStorage.ProtoReflect.Descriptor instead.
+func (*SecretStorage) Descriptor() ([]byte, []int) {
+	return file_local_secrets_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SecretStorage) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *SecretStorage) GetKeyExported() bool {
+	if x != nil {
+		return x.KeyExported
+	}
+	return false
+}
+
 // A secret without its value.
 type SecretInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -615,7 +679,7 @@ type SecretInfo struct {
 
 func (x *SecretInfo) Reset() {
 	*x = SecretInfo{}
-	mi := &file_local_secrets_proto_msgTypes[8]
+	mi := &file_local_secrets_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +691,7 @@ func (x *SecretInfo) String() string {
 func (*SecretInfo) ProtoMessage() {}
 
 func (x *SecretInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[8]
+	mi := &file_local_secrets_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +704,7 @@ func (x *SecretInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretInfo.ProtoReflect.Descriptor instead.
 func (*SecretInfo) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{8}
+	return file_local_secrets_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SecretInfo) GetName() string {
@@ -716,7 +780,7 @@ type SecretRevisions struct {
 
 func (x *SecretRevisions) Reset() {
 	*x = SecretRevisions{}
-	mi := &file_local_secrets_proto_msgTypes[9]
+	mi := &file_local_secrets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +792,7 @@ func (x *SecretRevisions) String() string {
 func (*SecretRevisions) ProtoMessage() {}
 
 func (x *SecretRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[9]
+	mi := &file_local_secrets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +805,7 @@ func (x *SecretRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRevisions.ProtoReflect.Descriptor instead.
 func (*SecretRevisions) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{9}
+	return file_local_secrets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SecretRevisions) GetPrepared() []string {
@@ -794,7 +858,7 @@ type SecretUser struct {
 
 func (x *SecretUser) Reset() {
 	*x = SecretUser{}
-	mi := &file_local_secrets_proto_msgTypes[10]
+	mi := &file_local_secrets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +870,7 @@ func (x *SecretUser) String() string {
 func (*SecretUser) ProtoMessage() {}
 
 func (x *SecretUser) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[10]
+	mi := &file_local_secrets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +883,7 @@ func (x *SecretUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretUser.ProtoReflect.Descriptor instead.
 func (*SecretUser) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{10}
+	return file_local_secrets_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SecretUser) GetKind() string {
@@ -862,7 +926,7 @@ type WrappedDataKey struct {
 
 func (x *WrappedDataKey) Reset() {
 	*x = WrappedDataKey{}
-	mi := &file_local_secrets_proto_msgTypes[11]
+	mi := &file_local_secrets_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +938,7 @@ func (x *WrappedDataKey) String() string {
 func (*WrappedDataKey) ProtoMessage() {}
 
 func (x *WrappedDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[11]
+	mi := &file_local_secrets_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +951,7 @@ func (x *WrappedDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrappedDataKey.ProtoReflect.Descriptor instead.
 func (*WrappedDataKey) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{11}
+	return file_local_secrets_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WrappedDataKey) GetKey() *DataKey {
@@ -945,12 +1009,16 @@ const file_local_secrets_proto_rawDesc = "" +
 	"\rSecretsListed\x124\n" +
 	"\asecrets\x18\x01 \x03(\v2\x1a.troupe.local.StoredSecretR\asecrets\x12'\n" +
 	"\x03key\x18\x02 \x01(\v2\x15.troupe.local.DataKeyR\x03key\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"x\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\xaf\x01\n" +
 	"\n" +
 	"SecretList\x122\n" +
 	"\asecrets\x18\x01 \x03(\v2\x18.troupe.local.SecretInfoR\asecrets\x12\x1c\n" +
 	"\tresolvers\x18\x02 \x01(\bR\tresolvers\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa0\x02\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x125\n" +
+	"\astorage\x18\x04 \x01(\v2\x1b.troupe.local.SecretStorageR\astorage\"N\n" +
+	"\rSecretStorage\x12\x1a\n" +
+	"\bobstacle\x18\x01 \x01(\tR\bobstacle\x12!\n" +
+	"\fkey_exported\x18\x02 \x01(\bR\vkeyExported\"\xa0\x02\n" +
 	"\n" +
 	"SecretInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -991,7 +1059,7 @@ func file_local_secrets_proto_rawDescGZIP() []byte {
 	return file_local_secrets_proto_rawDescData
 }
 
-var file_local_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_local_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_local_secrets_proto_goTypes = []any{
 	(*StoredSecret)(nil),    // 0: troupe.local.StoredSecret
 	(*PreparedValue)(nil),   // 1: troupe.local.PreparedValue
@@ -1001,10 +1069,11 @@ var file_local_secrets_proto_goTypes = []any{
 	(*ListSecrets)(nil),     // 5: troupe.local.ListSecrets
 	(*SecretsListed)(nil),   // 6: troupe.local.SecretsListed
 	(*SecretList)(nil),      // 7: troupe.local.SecretList
-	(*SecretInfo)(nil),      // 8: troupe.local.SecretInfo
-	(*SecretRevisions)(nil), // 9: troupe.local.SecretRevisions
-	(*SecretUser)(nil),      // 10: troupe.local.SecretUser
-	(*WrappedDataKey)(nil),  // 11: troupe.local.WrappedDataKey
+	(*SecretStorage)(nil),   // 8: troupe.local.SecretStorage
+	(*SecretInfo)(nil),      // 9: troupe.local.SecretInfo
+	(*SecretRevisions)(nil), // 10: troupe.local.SecretRevisions
+	(*SecretUser)(nil),      // 11: troupe.local.SecretUser
+	(*WrappedDataKey)(nil),  // 12: troupe.local.WrappedDataKey
 }
 var file_local_secrets_proto_depIdxs = []int32{
 	2,  // 0: troupe.local.StoredSecret.current:type_name -> troupe.local.SealedValue
@@ -1015,15 +1084,16 @@ var file_local_secrets_proto_depIdxs = []int32{
 	3,  // 5: troupe.local.ChangeSecrets.key:type_name -> troupe.local.DataKey
 	0,  // 6: troupe.local.SecretsListed.secrets:type_name -> troupe.local.StoredSecret
 	3,  // 7: troupe.local.SecretsListed.key:type_name -> troupe.local.DataKey
-	8,  // 8: troupe.local.SecretList.secrets:type_name -> troupe.local.SecretInfo
-	10, // 9: troupe.local.SecretInfo.users:type_name -> troupe.local.SecretUser
-	9,  // 10: troupe.local.SecretInfo.revisions:type_name -> troupe.local.SecretRevisions
-	3,  // 11: troupe.local.WrappedDataKey.key:type_name -> troupe.local.DataKey
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	9,  // 8: troupe.local.SecretList.secrets:type_name -> troupe.local.SecretInfo
+	8,  // 9: troupe.local.SecretList.storage:type_name -> troupe.local.SecretStorage
+	11, // 10: troupe.local.SecretInfo.users:type_name -> troupe.local.SecretUser
+	10, // 11: troupe.local.SecretInfo.revisions:type_name -> troupe.local.SecretRevisions
+	3,  // 12: troupe.local.WrappedDataKey.key:type_name -> troupe.local.DataKey
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_local_secrets_proto_init() }
@@ -1037,7 +1107,7 @@ func file_local_secrets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_secrets_proto_rawDesc), len(file_local_secrets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -170,7 +170,9 @@ type Revision struct {
 	// See RevisionRequest.
 	AwaitedRemovals []string `protobuf:"bytes,13,rep,name=awaited_removals,json=awaitedRemovals" json:"awaited_removals,omitempty"`
 	// For a rollback: the apps and jobs that it hasn't restored or removed. Only the IDs of apps begin with a slash.
-	Skipped       []string `protobuf:"bytes,14,rep,name=skipped" json:"skipped,omitempty"`
+	Skipped []string `protobuf:"bytes,14,rep,name=skipped" json:"skipped,omitempty"`
+	// It comes from exactly the files that the user has named. The command of 0.4.0 also read override files.
+	ExactFiles    bool `protobuf:"varint,15,opt,name=exact_files,json=exactFiles" json:"exact_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -303,6 +305,13 @@ func (x *Revision) GetSkipped() []string {
 	return nil
 }
 
+func (x *Revision) GetExactFiles() bool {
+	if x != nil {
+		return x.ExactFiles
+	}
+	return false
+}
+
 type RevisedApp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -407,7 +416,9 @@ type RevisionRequest struct {
 	// The number of a revision to restore. Marathon then determines `apps`, and the changes of the operation.
 	Restores uint32 `protobuf:"varint,8,opt,name=restores" json:"restores,omitempty"`
 	// The jobs and removals that the rollback skips. Marathon adds the apps that it skips itself.
-	Skipped       []string `protobuf:"bytes,9,rep,name=skipped" json:"skipped,omitempty"`
+	Skipped []string `protobuf:"bytes,9,rep,name=skipped" json:"skipped,omitempty"`
+	// See Revision. A rollback has the value of the restored revision.
+	ExactFiles    bool `protobuf:"varint,10,opt,name=exact_files,json=exactFiles" json:"exact_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,6 +514,13 @@ func (x *RevisionRequest) GetSkipped() []string {
 		return x.Skipped
 	}
 	return nil
+}
+
+func (x *RevisionRequest) GetExactFiles() bool {
+	if x != nil {
+		return x.ExactFiles
+	}
+	return false
 }
 
 // Response: RevisionsFound.
@@ -789,7 +807,7 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\rProjectRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x127\n" +
-	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\x9e\x04\n" +
+	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\xbf\x04\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x125\n" +
@@ -806,7 +824,9 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\brestores\x18\v \x01(\rR\brestores\x12!\n" +
 	"\foperation_id\x18\f \x01(\tR\voperationId\x12)\n" +
 	"\x10awaited_removals\x18\r \x03(\tR\x0fawaitedRemovals\x12\x18\n" +
-	"\askipped\x18\x0e \x03(\tR\askipped\"X\n" +
+	"\askipped\x18\x0e \x03(\tR\askipped\x12\x1f\n" +
+	"\vexact_files\x18\x0f \x01(\bR\n" +
+	"exactFiles\"X\n" +
 	"\x05State\x12\r\n" +
 	"\tDEPLOYING\x10\x00\x12\n" +
 	"\n" +
@@ -823,7 +843,7 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\x06images\x18\x03 \x03(\tR\x06images\x12\x18\n" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12%\n" +
 	"\x0eformer_version\x18\x05 \x01(\tR\rformerVersion\x12\x18\n" +
-	"\aawaited\x18\x06 \x01(\bR\aawaited\"\xff\x01\n" +
+	"\aawaited\x18\x06 \x01(\bR\aawaited\"\xa0\x02\n" +
 	"\x0fRevisionRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -833,7 +853,10 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\asecrets\x18\x06 \x03(\tR\asecrets\x12)\n" +
 	"\x10awaited_removals\x18\a \x03(\tR\x0fawaitedRemovals\x12\x1a\n" +
 	"\brestores\x18\b \x01(\rR\brestores\x12\x18\n" +
-	"\askipped\x18\t \x03(\tR\askipped\"\xa5\x01\n" +
+	"\askipped\x18\t \x03(\tR\askipped\x12\x1f\n" +
+	"\vexact_files\x18\n" +
+	" \x01(\bR\n" +
+	"exactFiles\"\xa5\x01\n" +
 	"\rFindRevisions\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
 	"\anew_key\x18\x02 \x01(\bR\x06newKey\x12!\n" +

@@ -39,9 +39,12 @@ func IsInternal(name string) bool { return strings.HasPrefix(name, ".") }
 // Owner returns the ID of a secret's group: /shop for shop/db, and / for a name without a group.
 func Owner(name string) string { return path.Dir("/" + name) }
 
-// CheckScope returns an error unless the apps and jobs of a group may use the stored secret with this source.
+// CheckScope returns an error unless all apps and jobs of a group may use the stored secret with this source.
 func CheckScope(source, group string, confined bool) error {
-	name := Name(source)
+	return User{Group: group, Confined: confined}.Check(source)
+}
+
+func checkGroup(name, group string, confined bool) error {
 	if err := CheckName(name); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // The master admits each task when it is launched. Chronos applies the same function to a draft, so that it refuses a job whose
@@ -31,6 +32,7 @@ func draftTask(job *pb.Job) *mesos.TaskInfo {
 		return nil
 	}
 	task := &mesos.TaskInfo{Command: &mesos.CommandInfo{Environment: &mesos.Environment{}}, Labels: scopeLabels(job), Container: container(job)}
+	task.TaskId = &mesos.TaskID{Value: new(secrets.JobPrefix + "0:0:" + job.Name + ":")}
 	if len(job.Fetch) > 0 || programURI(job.Command) != nil {
 		task.Command.Uris = []*mesos.CommandInfo_URI{{}}
 	}

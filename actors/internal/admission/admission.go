@@ -66,6 +66,7 @@ func Check(request Request) []Violation {
 	c := checker{Request: request, group: secrets.GroupOf(request.Task.GetLabels()), confined: confined}
 	c.checkImages()
 	c.checkHostTask()
+	c.checkServiceSecrets()
 	if !confined && request.Author == nil {
 		return c.violations
 	}
@@ -104,6 +105,15 @@ func (c *checker) checkImages() {
 	}
 	for at, image := range images.In(c.Task.GetExecutor().GetContainer()) {
 		c.report("/executor/container"+at, images.CheckUse(image, c.group))
+	}
+}
+
+// checkServiceSecrets keeps all tasks from using the secrets of another service.
+func (c *checker) checkServiceSecrets() {
+	for _, name := range secrets.UsedBy(c.Task.GetLabels()) {
+		if err := secrets.UserOf(c.Task.GetTaskId().GetValue(), c.Task.Labels).CheckService(name); err != nil {
+			c.violations = append(c.violations, Violation{Path: SecretsPath, Name: name, Err: err})
+		}
 	}
 }
 

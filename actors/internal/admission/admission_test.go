@@ -44,6 +44,26 @@ func TestVolumeOfGroupAbove(t *testing.T) {
 	}
 }
 
+// Even the unconfined task of an admin doesn't get the secret of another service, and the framework of a group gets none.
+func TestSecretOfService(t *testing.T) {
+	const name = "shop/web__env.TOKEN"
+	task := func(id string) *mesos.TaskInfo {
+		environment := &mesos.Environment{Variables: []*mesos.Environment_Variable{{Secret: secrets.Reference(name)}}}
+		return &mesos.TaskInfo{TaskId: &mesos.TaskID{Value: &id}, Command: &mesos.CommandInfo{Environment: environment}}
+	}
+	for id, admitted := range map[string]bool{"shop_web.instance-1": true, "ct:1:0:shop_web:": true, "shop_db.instance-1": false} {
+		launched := task(id)
+		launched.Labels = secrets.Scope{Group: "/shop", Sources: []string{name}}.AddTo(nil)
+		if violations := Check(Request{Task: launched}); (violations == nil) != admitted {
+			t.Errorf("%s: got %v", id, violations)
+		}
+	}
+	ofGroup := &mesos.FrameworkInfo{Labels: secrets.Scope{Group: "/shop"}.AddTo(nil)}
+	if _, err := Complete(task("ct:1:0:shop_web:"), ofGroup); err == nil || !strings.Contains(err.Error(), "only for the service /shop/web") {
+		t.Errorf("the framework of a group: got %v", err)
+	}
+}
+
 // These parts of a task have no field in the definitions of apps and jobs, or only the master sees their values.
 func TestViolationsOfLaunches(t *testing.T) {
 	for path, change := range map[string]func(*mesos.TaskInfo){

@@ -130,6 +130,11 @@ func Complete(task *mesos.TaskInfo, framework *mesos.FrameworkInfo) (*mesos.Task
 	if modes != "" {
 		scope.Files = nil
 	}
+	for _, source := range scope.Sources { // The framework chooses the ID of the task, so that proves no service.
+		if err := (secrets.User{Group: group}).CheckService(source); err != nil {
+			return nil, err
+		}
+	}
 	membership := slices.DeleteFunc(slices.Clone(task.Labels.GetLabels()), func(label *mesos.Label) bool { return !sets.IsLabel(label) })
 	if task.Labels = scope.AddTo(task.Labels); modes != "" {
 		task.Labels = withLabel(task.Labels, secrets.PermissionsLabel, modes)
@@ -165,9 +170,6 @@ func scopeOf(task *mesos.TaskInfo, group string) secrets.Scope {
 	return scope
 }
 
-// reservedIDs are parts of the IDs from which components derive the app of a task.
-var reservedIDs = []string{".instance-", ".run-", ".pull-"}
-
 // checkSubmitted refuses what only Marathon and Chronos may put into a task, because other components trust it.
 func checkSubmitted(task *mesos.TaskInfo, confined bool) error {
 	labels := task.GetLabels().GetLabels()
@@ -185,7 +187,7 @@ func checkSubmitted(task *mesos.TaskInfo, confined bool) error {
 	if !confined {
 		return nil
 	}
-	for _, part := range reservedIDs {
+	for _, part := range secrets.AppInfixes { // Components derive the app of a task from its ID.
 		if strings.Contains(task.GetTaskId().GetValue(), part) {
 			return fmt.Errorf("the ID of a confined task can't contain '%s', which is reserved for apps", part)
 		}

@@ -180,12 +180,13 @@ func (c *containers) launched(ctx actors.Context, ct *container) {
 
 // resolveSecrets fails for the secrets that masters wouldn't provide.
 func (c *containers) resolveSecrets(order *local.LaunchContainer) error {
+	task := cmp.Or(order.GetTaskId().GetValue(), order.GetExecutorId().GetValue()) // The executor of a command has the ID of its task.
 	resolve := func(secret *mesos.Secret) error {
 		if secret.GetReference() == nil {
 			return nil
 		}
 		source := secret.Reference.GetName()
-		if err := secrets.CheckScope(source, secrets.GroupOf(order.Labels), secrets.IsConfined(order.Labels)); err != nil {
+		if err := secrets.UserOf(task, order.Labels).Check(source); err != nil {
 			return termination.WithCause(termination.SecretUnavailable, err)
 		}
 		if !slices.Contains(c.machine.Secrets, secrets.Name(source)) {

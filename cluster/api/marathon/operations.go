@@ -95,6 +95,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		request.Revision = &pb.RevisionRequest{
 			Group: appid.Absolute(v.Group), Key: v.Key, Apps: web.Convert(v.Apps, appid.Absolute), Jobs: v.Jobs, ChangedJobs: v.ChangedJobs,
 			Secrets: v.Secrets, AwaitedRemovals: web.Convert(v.AwaitedRemovals, appid.Absolute), Restores: v.Restores, Skipped: v.Skipped,
+			ExactFiles: web.Query(r).Get("exactFiles") == "true", // Marathon 0.4.0 would refuse it in the body.
 		}
 	}
 	var ok bool

@@ -80,7 +80,7 @@ func (v *OfMaster) AddSecretUsers(list []*local.SecretInfo, principals []string)
 		kind, id := definitionOf(task.Task)
 		for _, name := range secrets.UsedBy(task.Labels) {
 			secret := byName[name]
-			if secret == nil || secrets.CheckScope(name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels)) != nil {
+			if secret == nil || secrets.UserOf(task.TaskId.GetValue(), task.Labels).Check(name) != nil {
 				continue
 			}
 			user := users[use{name, kind, id}]
@@ -156,7 +156,7 @@ func (v *OfMaster) SecretDemands(principals []string) (demands []SecretDemand) {
 		kind, id := definitionOf(task.Task)
 		for _, name := range secrets.UsedBy(task.Labels) {
 			demand := SecretDemand{name, kind, id, secrets.GroupOf(task.Labels)}
-			if !seen[demand] && secrets.CheckScope(name, demand.Group, secrets.IsConfined(task.Labels)) == nil {
+			if !seen[demand] && secrets.UserOf(task.TaskId.GetValue(), task.Labels).Check(name) == nil {
 				seen[demand], demands = true, append(demands, demand)
 			}
 		}

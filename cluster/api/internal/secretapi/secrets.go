@@ -128,6 +128,11 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) error {
 	if web.Query(r).Get("definitions") == "true" {
 		s.addDefinitions(r.Context(), who, list.Secrets)
 	}
+	if web.Query(r).Get("storage") == "true" {
+		if list.Storage, err = s.storage(r.Context()); err != nil {
+			return err
+		}
+	}
 	if err := s.Store.Check(r.Context()); err != nil {
 		list.Problem = err.Error()
 	}

@@ -82,7 +82,9 @@ func (s *Server) ServeValue(w http.ResponseWriter, r *http.Request) error {
 	if submitter := hosttask.Submitter(task.Labels); submitter != "" && request.Name == hosttask.KeySecret {
 		return s.sendEnvironmentKey(w, r, submitter)
 	}
-	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels) || hosttask.IsRestricted(task.Labels)); err != nil {
+	user := secrets.UserOf(task.TaskId.GetValue(), task.Labels)
+	user.Confined = user.Confined || hosttask.IsRestricted(task.Labels)
+	if err := user.Check(request.Name); err != nil {
 		return handler.Forbid(err)
 	}
 	value, changed, err := s.Store.GetForRevision(r.Context(), secrets.Name(request.Name), secrets.GroupOf(task.Labels), revision.KeyOf(task.Labels))

@@ -15,6 +15,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -188,7 +189,9 @@ func releaseEffects(c definition.Change) (effects volumeEffects) {
 func writerOf(a *pb.App, mount appdata.Mount) volumes.Writer {
 	w := volumes.Writer{Command: appdata.Command(a), Volume: volumes.Mount{Source: "volume " + mount.Name, Path: mount.Path}}
 	for _, name := range values.SortedKeys(a.GetEnv()) {
-		w.Variables = append(w.Variables, volumes.Variable{Name: name, Value: fmt.Sprint(a.Env[name].AsInterface())})
+		secret, _ := definition.SecretOf(a.Env[name])
+		isOwn := secrets.ServiceOf(a.Secrets[secret].GetSource()) != "" // A renamed service has the same value under another name.
+		w.Variables = append(w.Variables, volumes.Variable{Name: name, Value: fmt.Sprint(a.Env[name].AsInterface()), IsSecret: isOwn})
 	}
 	for _, volume := range a.GetContainer().GetVolumes() {
 		source := cmp.Or(writtenHostPath(volume), volume.GetExternal().GetName())

@@ -19,7 +19,8 @@ import (
 // Violations returns those of the tasks of a definition. stored is the one that it replaces; it can be nil.
 func Violations(def, stored *pb.App, author rights.Set) []admission.Violation {
 	mountsImage := slices.ContainsFunc(def.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.Image != nil })
-	if author == nil && !def.GetConfined() && !mountsImage && !images.IsPushed(definition.ImageOf(def)) {
+	hasOwnedInputs := mountsImage || images.IsPushed(definition.ImageOf(def)) || len(def.GetSecrets()) > 0
+	if author == nil && !def.GetConfined() && !hasOwnedInputs {
 		return nil
 	}
 	return admission.Check(admission.Request{Task: draftTask(def), Stored: draftTask(stored), Author: author})
@@ -32,6 +33,7 @@ func draftTask(def *pb.App) *mesos.TaskInfo {
 		return nil
 	}
 	task := &mesos.TaskInfo{Command: command(def), Labels: scopedLabels(def, nil, nil), Container: &mesos.ContainerInfo{}}
+	task.TaskId = &mesos.TaskID{Value: new(strings.Join(definition.Segments(def.GetId()), "_") + ".instance-")}
 	if !definition.IsPod(def) && def.Container != nil {
 		task.Container = container(def, "", make([]int32, len(definition.PortsOf(def))), "")
 		task.Container.Volumes = draftVolumes(def)
