@@ -2,7 +2,6 @@ package access
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -71,7 +70,7 @@ func (g *Guard) edit(r *http.Request, store *Store, dryRun bool, change func(*ed
 		if len(grantees) > mostGrantees && len(grantees) > len(before) {
 			return invalid("at most %d users, groups and tokens can have grants; give them to groups of the identity provider instead", mostGrantees)
 		}
-		if e.grants == nil || e.caller.Level("/") < rights.Admin || len(grantees) == 0 && !who.limited {
+		if e.grants == nil || e.caller.Level("/") < rights.Admin {
 			return nil
 		}
 		if g.ownLevels(e.grants.limitBy(newGrantTable(true, grantees), who))["/"] < rights.Admin {
@@ -93,36 +92,24 @@ func (g *Guard) ChangeGrants(r *http.Request, store *Store, changes []Grant, dry
 	})
 }
 
-// GrantWarning describes the users in changes who have no credential, or returns "". Their names may be misspelled, and the intended
-// user then stays unlimited. Only admins of / get the warning, because it reveals which credentials exist.
-func (g *Guard) GrantWarning(r *http.Request, store *Store, changes []Grant) string {
+// GrantWarning describes the users in changes who have no credential, or returns "". Their names may be misspelled. Only admins
+// of / get the warning, because it reveals which credentials exist.
+func (g *Guard) GrantWarning(r *http.Request, changes []Grant) string {
 	if g == nil || g.Grants == nil || g.Grants.Credentials == nil || g.Grants.Provider || Rights(r).Level("/") < rights.Admin {
 		return ""
 	}
-	grants := g.Grants
-	var unknown, unlimited []string
+	var unknown []string
 	for _, change := range changes {
 		name := change.Principal
-		if change.Level > rights.None && !IsToken(name) && !strings.HasPrefix(name, groupPrefix) && grants.Credentials.secret(name) == nil {
+		if change.Level > rights.None && !IsToken(name) && !strings.HasPrefix(name, groupPrefix) && g.Grants.Credentials.secret(name) == nil {
 			unknown = append(unknown, name)
 		}
 	}
-	table, err := store.table(r.Context())
-	if len(unknown) == 0 || err != nil {
+	if len(unknown) == 0 {
 		return ""
 	}
 	slices.Sort(unknown)
-	warning := "the leading master has no identity provider, and no credential for " + strings.Join(slices.Compact(unknown), ", ") + "; check the spelling"
-	for _, name := range slices.Sorted(maps.Keys(grants.Credentials.table())) {
-		isChanged := slices.ContainsFunc(changes, func(change Grant) bool { return change.Principal == name && change.Level > rights.None })
-		if name != Name(r) && !isChanged && !grants.isSystem(name) && !grants.limitBy(table, Principal{Name: name}).limited {
-			unlimited = append(unlimited, name)
-		}
-	}
-	if len(unlimited) > 0 {
-		warning += "; these credentials have no grant, so they keep all permissions that the ACLs allow: " + strings.Join(unlimited, ", ")
-	}
-	return warning
+	return "the leading master has no identity provider, and no credential for " + strings.Join(slices.Compact(unknown), ", ") + "; check the spelling"
 }
 
 func (e *editor) set(change Grant) error {
@@ -158,23 +145,23 @@ func (e *editor) set(change Grant) error {
 			return err
 		}
 	}
-	// The empty entry of a user stays, because the user would otherwise regain the permissions of the ACLs.
+	// The empty entry of a user stays, because Grants.Permissive would otherwise give it the permissions of the ACLs.
 	if e.grantees[change.Principal] = grantee; len(grantee.Grants) == 0 && strings.HasPrefix(change.Principal, groupPrefix) {
 		delete(e.grantees, change.Principal)
 	}
 	return nil
 }
 
-// checkFirst returns an error if the caller may not give a principal its first grant, which limits it permanently.
+// checkFirst returns an error if a principal without an entry can't get a grant.
 func (e *editor) checkFirst(name string) error {
 	switch {
 	case IsToken(name):
 		return invalid("%s doesn't exist; create it with `troupe token create %s`", name, strings.TrimPrefix(name, tokenPrefix))
 	case e.grants.isSystem(name):
-		return invalid("%s is the principal of a host, a service or a reader, and can't get a grant; create a token or a credential for the user", name)
-	case e.grants == nil || e.caller.Level("/") == rights.Admin || strings.HasPrefix(name, groupPrefix):
+		return invalid("%s is a host, a service, a reader or in --admins, and can't get a grant; create a token or a credential for the user", name)
+	case e.grants == nil || !e.grants.Permissive || strings.HasPrefix(name, groupPrefix):
 	case e.grants.Credentials.secret(name) != nil || !e.grants.Provider:
-		return &ChangeError{http.StatusForbidden, "Not authorized: only an admin of / can give " + name + " its first grant, because that ends its other permissions"}
+		return invalid("mesos-master gives %s all permissions without a grant; to limit credentials, set --admins on all masters", name)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"hash"
 	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -180,6 +181,15 @@ func lineOf(content string, offset int64) int {
 	return 1 + strings.Count(content[:min(int(offset), len(content))], "\n")
 }
 
+// ParsePrincipals returns the principals in the content of a file for ReadCredentials.
+func ParsePrincipals(content string) (names []string, err error) {
+	list, err := parseCredentials(content)
+	for _, one := range list {
+		names = append(names, one.Principal)
+	}
+	return names, err
+}
+
 // parseLines parses the older text format.
 func parseLines(content string) (list []Credential, err error) {
 	number := 0
@@ -225,6 +235,14 @@ func (c *Credentials) AddReaders(readers *Credentials) {
 		}
 		return "", true
 	})
+}
+
+// Principals returns the sorted principals of the file.
+func (c *Credentials) Principals() []string {
+	if c == nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(c.table()))
 }
 
 // isAdded reports whether a principal is that of a host or a reader, which are not in the file.

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -18,22 +18,24 @@ import (
 // Grants finds the levels of principals in groups. Only masters have it: other daemons get the result from the leading
 // master, so there is one decision point.
 //
-// Until the first grant, no principal is limited. From then on, tokens, users of the identity provider and principals
-// that ever had a grant are limited: where no rule of the ACLs matches, they have only the permissions of their levels.
+// All principals except hosts, Services and Admins are users. Users are limited: where no rule of the ACLs matches, they have only the
+// permissions of their levels. A master that reaches no leader doesn't know the levels, and refuses users.
 type Grants struct {
 	// Credentials are those of the master; nil: it has none.
 	Credentials *Credentials
 	// Services are the principals of the frameworks that run the tasks of groups.
 	Services []string
+	// Admins are further principals that need no grant. Tokens and users of the identity provider can't be among them.
+	Admins []string
+	// Permissive means that a credential needs no grant, as in Mesos. One that has ever had a grant is still limited.
+	Permissive bool
 	// Provider means that users log in at an identity provider.
 	Provider bool
 	// Leader decides while this master doesn't lead.
 	Leader Masters
 
-	store atomic.Pointer[Store]
-	// memory and unlimited contain what this master has learned, for times without a leading master.
-	memory    grantsMemory
-	unlimited sync.Map // names of principals
+	store  atomic.Pointer[Store]
+	memory grantsMemory
 }
 
 // Lead makes the store of a term the source of all decisions; nil: the term has ended. Call it before the store is used.
@@ -42,7 +44,7 @@ func (g *Grants) Lead(store *Store) {
 		return
 	}
 	if store != nil {
-		store.learned, store.memory = g.learn, &g.memory
+		store.memory = &g.memory
 	}
 	g.store.Store(store)
 }
@@ -75,17 +77,39 @@ var errUndecided = errors.New("permissions can't be checked while no master lead
 
 var errUnknownToLeader = errors.New("permissions can't be checked, because the leading master doesn't accept this credential; give all masters the same credentials")
 
-// isSystem reports whether a principal belongs to a host or a service. These are never limited.
+func refuseUndecided(w http.ResponseWriter, who Principal) {
+	if who.undecided == errUnknownToLeader { // Repeating the request wouldn't help.
+		respond(w, http.StatusForbidden, who.undecided.Error())
+		return
+	}
+	setCode(w, calls.CodeNoLeader)
+	respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
+}
+
+// setCode is a copy of web.SetCode. Package web imports this package, so it can't be called here.
+func setCode(w http.ResponseWriter, code string) {
+	if _, enabled := w.Header()[calls.CodeHeader]; enabled {
+		w.Header().Set(calls.CodeHeader, code)
+	}
+}
+
+// isSystem reports whether a principal is a host, a service or one of Admins. These are never limited.
 func (g *Grants) isSystem(name string) bool {
 	if g == nil {
 		return false
 	}
-	return slices.Contains(g.Services, name) || g.Credentials.isAdded(name)
+	return slices.Contains(g.Services, name) || slices.Contains(g.Admins, name) || g.Credentials.isAdded(name)
 }
 
-// isUser reports whether a principal is authenticated, and is neither a host nor a service.
+// isUser reports whether a principal is authenticated, and can have grants.
 func (g *Grants) isUser(who Principal) bool {
-	return who.Name != "" && (who.secretless || !g.isSystem(who.Name))
+	return who.Name != "" && (who.secretless || IsToken(who.Name) || !g.isSystem(who.Name))
+}
+
+// isExempt reports whether Permissive applies to a user, unless the registry has an entry for it.
+func (g *Grants) isExempt(who Principal) bool {
+	isProvided := g.Provider && who.secretless
+	return g.Permissive && !isProvided && !IsToken(who.Name) && !slices.Contains(g.memory.limited, who.Name)
 }
 
 // standbyTimeout is how long a standby master waits for the decision of the leader.
@@ -97,40 +121,23 @@ func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
 		return who, nil
 	}
 	if table, err := g.store.Load().table(r.Context()); err == nil {
-		return g.remember(g.limitBy(table, who)), nil
+		return g.limitBy(table, who), nil
 	}
 	decided, err := g.Leader.authenticate(r, standbyTimeout)
-	if err == nil && decided.Name == who.Name {
-		if g.remember(decided).limited {
-			return decided, nil
-		}
+	switch isDecided := err == nil && decided.Name == who.Name; {
+	case isDecided && decided.limited:
+		return decided, nil
+	case isDecided, g.isExempt(who):
 		return who, nil
+	case errors.Is(err, errUnproved):
+		return Principal{}, errUnknownToLeader
 	}
-	if who.undecided = errUndecided; errors.Is(err, errUnproved) {
-		who.undecided = errUnknownToLeader
-	}
-	if !g.acceptsUndecided(who) {
-		return Principal{}, who.undecided
-	}
-	return who, nil
+	return Principal{}, errUndecided
 }
-
-func (g *Grants) remember(who Principal) Principal {
-	if who.limited {
-		g.memory.set(true)
-		g.unlimited.Delete(who.Name)
-	} else if !who.secretless {
-		g.unlimited.LoadOrStore(who.Name, true)
-	}
-	return who
-}
-
-func (g *Grants) isProvided(who Principal) bool { return g.Provider && who.secretless }
 
 func (g *Grants) limitBy(table *grantTable, who Principal) Principal {
 	own := table.grantees[who.Name]
-	isRecorded := g.isUser(who) && (g.lacksGrants(table) || g.wasLimited(who.Name))
-	who.limited, who.limits = isRecorded || table.enforced && (own != nil || IsToken(who.Name) || g.isProvided(who)), nil
+	who.limited, who.limits = g.isUser(who) && (own != nil || !g.isExempt(who)), nil
 	if !who.limited {
 		return who
 	}
@@ -153,10 +160,10 @@ func (g *Grants) ofNode(name string) Principal {
 	}
 	table, err := g.store.Load().table(context.Background())
 	if err == nil {
-		return g.remember(g.limitBy(table, who))
+		return g.limitBy(table, who)
 	}
 	// The recovery of the registry can end before the master handles the message. A refused node connects again.
-	if g.memory.isEnforced() && !g.acceptsUndecided(who) {
+	if !g.isExempt(who) {
 		who.limited, who.limits = true, &limits{}
 	}
 	return who

@@ -33,7 +33,7 @@ type leader struct {
 func newLeader(t *testing.T, acls string) *leader {
 	known := access.NewCredentials(access.Credential{Principal: "ops", Secret: "secret"}, access.Credential{Principal: "ann", Secret: "secret"},
 		access.Credential{Principal: "service", Secret: "secret"})
-	grants := &access.Grants{Credentials: known, Services: []string{"service"}, Provider: true}
+	grants := &access.Grants{Credentials: known, Services: []string{"service"}, Admins: []string{"ops"}, Provider: true}
 	logins := access.NewLogins(known, access.NewTokens([]byte("key")))
 	logins.Reserved, logins.Grants = known, grants
 	accepted := []access.Authenticator{access.Basic{Credentials: known}, logins}
@@ -110,28 +110,51 @@ func (l *leader) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func leaderAddress(context.Context) (string, error) { return "http://master", nil }
 
-func TestUsersOfTheProviderAreLimitedFromTheFirstGrant(t *testing.T) {
+func TestUsersHaveOnlyTheirGrants(t *testing.T) {
 	l := newLeader(t, "")
 	dev, other := l.provided("dev@example.com", "shop-dev"), l.provided("other@example.com")
-	if status(l.Guard, other, "/flags") != http.StatusOK {
-		t.Error("a user is limited before the first grant")
-	}
 	first := access.Grant{Principal: "group:shop-dev", Level: rights.Deployer, Group: "/shop"}
-	if err := l.grant(other, first); err == nil || !strings.Contains(err.Error(), "troupe access grant other@example.com admin /") {
-		t.Errorf("a user of the provider locks itself out: %v", err)
+	for _, proof := range []string{other, basic("ann")} {
+		if status(l.Guard, proof, "/state") != http.StatusForbidden || l.grant(proof, first) == nil {
+			t.Error("a user has access to a cluster without grants")
+		}
 	}
 	l.mustGrant(first.Principal, first.Level, first.Group)
 	if l.level(dev, "/shop/eu") != rights.Deployer || l.level(dev, "/shop2") != rights.None || status(l.Guard, dev, "/flags") != http.StatusForbidden {
 		t.Error("the grant of the group doesn't apply")
 	}
 	l.mustGrant(first.Principal, rights.None, first.Group)
-	for _, proof := range []string{dev, other} {
+	for _, proof := range []string{dev, other, basic("ann")} {
 		if w := serve(l.Guard, proof, "/state", nil); w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "troupe access grant") {
 			t.Errorf("without a grant: %d %s", w.Code, w.Body)
 		}
 	}
-	if l.level(basic("ann"), "/") != rights.Admin {
-		t.Error("a credential without a grant is limited")
+	l.mustGrant("ann", rights.Admin, "/")
+	if err := l.grant(basic("ann"), access.Grant{Principal: "ann", Group: "/"}); err == nil || !strings.Contains(err.Error(), "no longer") {
+		t.Errorf("an admin locks itself out: %v", err)
+	}
+}
+
+// Under the name of Mesos, credentials need no grant, unless they have had one. Users of the provider always do.
+func TestPermissiveMaster(t *testing.T) {
+	l := newLeader(t, "")
+	l.Grants.Admins, l.Grants.Permissive = nil, true
+	if l.level(basic("ann"), "/") != rights.Admin || l.level(l.provided("dev@example.com"), "/") != rights.None {
+		t.Error("want an unlimited credential, and a limited user of the provider")
+	}
+	if err := l.grant(basic("ops"), access.Grant{Principal: "ann", Level: rights.Viewer, Group: "/shop"}); err == nil {
+		t.Error("a credential gets a grant that a restore would turn into all permissions")
+	}
+	if l.leadWith(storedGrantees{"ann": {Principal: "ann"}}); l.level(basic("ann"), "/") != rights.None {
+		t.Error("a credential with a revoked grant is unlimited")
+	}
+	l.Grants.Remember(access.Record{Limited: []string{"ann"}}, nil)
+	if l.leadWith(nil); l.level(basic("ann"), "/") != rights.None {
+		t.Error("a credential is unlimited after the restore of a backup from before its grant")
+	}
+	l.Grants.Lead(nil)
+	if ann, ops := status(l.Guard, basic("ann"), "/flags"), status(l.Guard, basic("ops"), "/flags"); ann == ops || ops != http.StatusOK {
+		t.Errorf("without a leader, ann gets %d and ops %d", ann, ops)
 	}
 }
 
@@ -217,7 +240,7 @@ func TestRevocationWithinFiveSeconds(t *testing.T) {
 	}
 }
 
-// A standby master applies the decisions of the leader. Without one, operators can still read from it.
+// A standby master applies the decisions of the leader. Without one, it accepts only admins.
 func TestStandbyAsksTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, standby := newLeader(t, ""), newLeader(t, "")
@@ -247,13 +270,7 @@ func TestStandbyAsksTheLeader(t *testing.T) {
 		check("with a leader", "200/200 200/403 200/403 403/403 ")
 		isLeaderLost.Store(true)
 		hosttest.Advance(5 * time.Second) // Earlier decisions may have been revoked since, even by this master.
-		check("without a leader", "200/503 503/503 503/503 503/503 ")
-
-		// This standby has never seen the users, but knows that there are grants.
-		standby = newLeader(t, "")
-		standby.Grants.Lead(nil)
-		standby.Grants.LearnFromLeader(func() (bool, bool) { return l.store.IsEnforced(), true })
-		check("with unknown users", "503/503 503/503 503/503 503/503 ")
+		check("without a leader", "200/200 503/503 503/503 503/503 ")
 		if got := status(standby.Guard, basic("service"), "/quorum/restore"); got != http.StatusOK {
 			t.Errorf("the credential of a service: %d", got)
 		}

@@ -52,8 +52,8 @@ type Guard struct {
 	Grants *Grants
 	// Sites contains the names under which RefuseOtherSites accepts requests without a credential; nil: all.
 	Sites *Sites
-	// Masters tells an agent whether the cluster has grants, which limit the files for read-only credentials; nil: no limit.
-	Masters *Masters
+	// OpenSandboxes lets clients of an agent read the files of tasks without a credential where reads require none, as in Mesos.
+	OpenSandboxes bool
 	// Log receives the audit trail: one line for each change, command in a task, and refusal.
 	Log zerolog.Logger
 
@@ -80,7 +80,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 		w, r := g.audit(plain, g.withSession(r), rule, endpoint)
 		if len(authenticators) > 0 {
 			who, challenges := g.identify(authenticators, g.Prefix+string(rule.Realm), r)
-			if w.principal = who.Name; who.IsZero() && who.IsUndecided() {
+			if w.principal = who.Name; who.isUndecided() {
 				refuseUndecided(w, who)
 				return
 			}
@@ -111,10 +111,6 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 				w.principal = who.Name
 				r = r.WithContext(With(r.Context(), who))
 			}
-		}
-		if g.Grants.refusesUndecided(r, rule) {
-			refuseUndecided(w, Of(r))
-			return
 		}
 		if Of(r).IsBalancer() {
 			protectFromBalancer(endpoint, next, w, r)
@@ -154,7 +150,7 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 		client, _ := netip.ParseAddrPort(r.RemoteAddr) // The zero value, for an invalid address, is treated as one host.
 		digest := sha256.Sum256([]byte(proof))
 		g.throttle.Slow(r.Context(), client.Addr(), digest)
-		defer func() { g.throttle.Note(client.Addr(), digest, !who.IsZero() || who.IsUndecided()) }()
+		defer func() { g.throttle.Note(client.Addr(), digest, !who.IsZero() || who.isUndecided()) }()
 	}
 	if g.Grants != nil {
 		authenticators = append([]Authenticator{g.Grants}, authenticators...)

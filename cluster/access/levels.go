@@ -67,7 +67,7 @@ func (g *Guard) AdmitsAdmin(r *http.Request, endpoint string) bool {
 	}
 	who, _ := g.identify(authenticators, "", r)
 	rule, _ := Find(g.Group, endpoint)
-	return !slices.Contains(g.Disabled, endpoint) && !who.IsUndecided() && !who.IsBalancer() &&
+	return !slices.Contains(g.Disabled, endpoint) && !who.isUndecided() && !who.IsBalancer() &&
 		g.allows(who, rule, endpoint) && g.ownLevels(who)["/"] == rights.Admin
 }
 
@@ -127,8 +127,8 @@ func (p Principal) lacks(level rights.Level) error {
 // IsLimited reports whether only grants and explicit rules of the ACLs allow the principal anything.
 func (p Principal) IsLimited() bool { return p.limited }
 
-// IsUndecided reports whether a master has accepted the principal without knowing its grants, because no master leads.
-func (p Principal) IsUndecided() bool { return p.undecided != nil }
+// isUndecided reports whether a master has refused a valid credential, because it doesn't know the grants.
+func (p Principal) isUndecided() bool { return p.undecided != nil }
 
 // Grants returns the levels of a limited principal by group, before the ACLs apply. The caller must not modify them.
 func (p Principal) Grants() map[string]rights.Level {

@@ -103,8 +103,7 @@ func countIn(share rights.Share, grantees map[string]*local.Grantee) [3]int {
 }
 
 // removeRevoked removes the entries from which the admin of a group has revoked the last grant, if there are many of them.
-// Otherwise, granting and revoking would fill the cluster's limits. The entry of a credential stays, because it keeps the
-// credential limited.
+// Otherwise, granting and revoking would fill the cluster's limits. The entry of a credential stays, because of Grants.Permissive.
 func (e *editor) removeRevoked(before map[string]*local.Grantee) {
 	if e.grants == nil || e.caller.Level("/") == rights.Admin {
 		return

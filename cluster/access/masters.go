@@ -32,8 +32,6 @@ type Masters struct {
 	known map[proofDigest]*accepted
 	// pending has an entry for each proof with an open request to the master.
 	pending map[proofDigest]*pendingChecks
-
-	grants grantsProbe
 }
 
 type proofDigest [sha256.Size]byte

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 )
 
 // RecordFile is the file in a master's work directory that contains its Record.
@@ -15,16 +17,34 @@ const recordFormat = 1
 // Record is what a master knows about the grants apart from the registry.
 type Record struct {
 	Format int `json:"format"`
-	// Enforced means that the cluster has had a grant.
+	// Enforced means that the cluster has had a grant. Version 0.4.0 reads it after a downgrade.
 	Enforced bool `json:"enforced"`
-	// Limited contains the credentials that have had a grant.
+	// Limited contains the credentials that had a grant under version 0.4.0. Grants.Permissive doesn't apply to them.
 	Limited     []string    `json:"limited,omitempty"`
 	Revocations Revocations `json:"revocations,omitempty"`
 }
 
-// Record returns the content of RecordFile.
-func (g *Grants) Record(enforced bool) Record {
-	return Record{recordFormat, enforced, g.Limited(), g.Revocations()}
+// grantsMemory contains the Record of a master.
+type grantsMemory struct {
+	limited     []string
+	revocations atomic.Pointer[Revocations]
+
+	mu      sync.Mutex // held during a change
+	save    func(Record) error
+	isDirty bool
+}
+
+// Remember continues a stored record. save must store its later states. Call Remember before the first request.
+func (g *Grants) Remember(stored Record, save func(Record) error) {
+	g.memory.limited, g.memory.save = stored.Limited, save
+	g.memory.revocations.Store(new(Revocations{}.Merge(stored.Revocations)))
+}
+
+// flush saves the record if it has changed. If that fails, the next call repeats it. The caller must hold m.mu.
+func (m *grantsMemory) flush() {
+	if m.isDirty && m.save != nil {
+		m.isDirty = m.save(Record{recordFormat, true, m.limited, m.knownRevocations()}) != nil
+	}
 }
 
 // ReadRecord reads the record in a work directory. Together with an error, it returns the parts that it could read.

@@ -166,8 +166,8 @@ func (m *grantsMemory) addRevocations(others []Revocation) bool {
 		return false
 	}
 	m.revocations.Store(&merged)
-	m.saved.Store(false)
-	m.setLocked(true)
+	m.isDirty = true
+	m.flush()
 	return true
 }
 
@@ -190,7 +190,34 @@ func (g *Grants) AddRevocations(ctx context.Context, others []Revocation) {
 // revocationsPerRequest keeps a request small. The next exchange continues it.
 const revocationsPerRequest = 100
 
-func (g *Grants) exchangeRevocations(ctx context.Context, leader rest.Client) error {
+// LeaderAsService returns the client of a standby for the leader. It authenticates as a service, because masters have no principal of
+// their own.
+func (g *Grants) LeaderAsService() (leader rest.Client, found bool) {
+	if g == nil || g.Leader.Leader == nil {
+		return leader, false
+	}
+	for _, name := range g.Services {
+		if secret := g.Credentials.secret(name); secret != nil {
+			proof := &http.Request{Header: http.Header{}}
+			proof.SetBasicAuth(name, string(secret))
+			return rest.Client{HTTP: g.Leader.Client, Leader: g.Leader.Leader, Header: proof.Header}, true
+		}
+	}
+	return leader, false
+}
+
+// SynchronizeRevocations merges the record of a standby with that of the leader. It also repeats a save that has failed.
+func (g *Grants) SynchronizeRevocations(ctx context.Context) error {
+	if g == nil {
+		return nil
+	}
+	g.memory.mu.Lock()
+	g.memory.flush()
+	g.memory.mu.Unlock()
+	leader, found := g.LeaderAsService()
+	if !found || g.store.Load() != nil {
+		return nil
+	}
 	var known Revocations
 	if _, err := leader.Call(ctx, http.MethodGet, RevocationsPath, nil, &known); err != nil {
 		return err

@@ -50,7 +50,7 @@ func (g *Guard) RefuseOtherSites(next http.Handler) http.Handler {
 		}
 		w, _ = g.audit(w, r, Rule{}, "")
 		switch {
-		case who.IsUndecided():
+		case who.isUndecided():
 			refuseUndecided(w, who)
 		case !foreignName:
 			respond(w, http.StatusForbidden, "JSONP for a page of another site requires a credential, or the name of that site in --allowed_hosts")

@@ -23,21 +23,10 @@ type Store struct {
 	Ask func(ctx context.Context, question proto.Message) (proto.Message, error)
 
 	cache registrycache.Cache[grantTable]
-	// learned is called with the lock for each table that the registry contains; optional.
-	learned func(*grantTable)
 	// memory keeps the revocations beyond the term; optional.
 	memory *grantsMemory
 	// notedTokens contains the tokens whose use is being stored.
 	notedTokens sync.Map
-}
-
-// newTable returns the table for entries that the registry contains. The caller must hold the lock.
-func (s *Store) newTable(enforced bool, grantees map[string]*local.Grantee) *grantTable {
-	table := newGrantTable(enforced, grantees)
-	if s.learned != nil {
-		s.learned(table)
-	}
-	return table
 }
 
 // grantTable is an immutable copy of the stored entries.
@@ -106,7 +95,7 @@ func (s *Store) read(ctx context.Context) *grantTable {
 		if err != nil {
 			return nil, err
 		}
-		return s.newTable(listed.Enforced, grantees), nil
+		return newGrantTable(listed.Enforced, grantees), nil
 	})
 	return table
 }
@@ -153,7 +142,7 @@ func (s *Store) update(ctx context.Context, dryRun bool, edit func(grantees map[
 		return fmt.Errorf("failed to store the change, which may or may not be in effect: %w", err)
 	}
 	s.memory.addRevocations(revocations)
-	s.cache.Set(s.newTable(true, after))
+	s.cache.Set(newGrantTable(true, after))
 	return nil
 }
 

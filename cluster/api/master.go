@@ -179,7 +179,7 @@ func (m *Master) Launching(ctx context.Context, call *schedulerv1.Call) {
 func (m *Master) prepare() {
 	m.common = common{
 		watch: web.NewWatch(m.counters.Add, m.config.Log), routes: web.NewRoutes("master"), fallback: m.config.Fallback, group: access.MasterEndpoints,
-		enforcesGrants: m.hasGrants,
+		enforcesGrants: m.limitsUsers,
 		build:          m.config.Build, flags: m.config.Flags, unused: m.config.Unused, files: files.NewTree(logFile("/master/log", m.config.LogFile)),
 		processes: []string{"allocator", "master", "registrar(1)"},
 		metrics:   m.metrics, prometheus: metrics.Prometheus(m.Metrics, m.view.Timers.All()), timers: m.view.Timers.All(),
@@ -224,11 +224,7 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	who, query := access.Of(r), web.Query(r)
-	switch {
-	case who.IsUndecided() && query.Get("acls") == "true":
-		web.NoLeader("").Send(w)
-		return
-	case who.IsLimited() && query.Get("grants") != "true": // A client that doesn't ask for the limits would ignore them.
+	if who.IsLimited() && query.Get("grants") != "true" { // A client that doesn't ask for the limits would ignore them.
 		web.Refuse(http.StatusForbidden, who.Name+" is limited to groups, which the client doesn't support; upgrade it").Send(w)
 		return
 	}

@@ -29,7 +29,7 @@ func TestMissingReferencesBlockChanges(t *testing.T) {
 	known := access.NewCredentials(access.Credential{Principal: "ann", Secret: "s"}, access.Credential{Principal: "ops", Secret: "s"})
 	all, grants, principals := []access.Authenticator{access.Basic{Credentials: known}}, &access.Store{Ask: registrar}, []string{"services"}
 	guard := &access.Guard{
-		Group: access.MasterEndpoints, Grants: &access.Grants{Credentials: known, Services: principals},
+		Group: access.MasterEndpoints, Grants: &access.Grants{Credentials: known, Services: principals, Admins: []string{"ops"}},
 		Authenticators: map[access.Realm][]access.Authenticator{access.ReadOnly: all, access.ReadWrite: all},
 	}
 	guard.Grants.Lead(grants)

@@ -39,17 +39,14 @@ func registrationOf(agent *view.Agent) registration {
 	return registration{agent.ID(), max(agent.Fact.RegisteredTime, agent.Fact.ReregisteredTime)}
 }
 
-// hasGrants is the master's answer to enforcesHeader. Agents can still ask a master whose term has ended.
-func (m *Master) hasGrants() bool {
-	return m.config.Grants.IsEnforced() || m.config.Access != nil && m.config.Access.Grants.IsEnforced()
+// limitsUsers is the master's answer to enforcesHeader. Daemons of version 0.4.0 give users more permissions if it is false.
+func (m *Master) limitsUsers() bool {
+	guard := m.config.Access
+	return m.config.Grants.IsEnforced() || guard != nil && guard.Grants != nil && !guard.Grants.Permissive
 }
 
-// Unprotected returns the daemons and tasks through which a user can bypass the grants, once the cluster has had one. A standby only
-// finds out whether it has, so that it doesn't trust unknown users while no master leads.
+// Unprotected returns the daemons and tasks through which a user can bypass the grants, once the cluster has had one.
 func (m *Master) Unprotected(ctx context.Context) []*trouble.Trouble {
-	if leader := m.OtherLeader(); leader != "" && m.config.Access.IsClosed() {
-		m.config.Access.Grants.LearnFromLeader(func() (enforced, answered bool) { return m.probe(ctx, leader) })
-	}
 	return web.Convert(m.lookups.unprotected.Refresh(ctx, m.findUnprotected), proto.CloneOf)
 }
 

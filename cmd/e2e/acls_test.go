@@ -53,7 +53,7 @@ func TestEndpointsRequireAuthentication(t *testing.T) {
 	write(t, own, "guest secret\n")
 	write(t, rules, acls("reader"))
 	locked := []string{"--authenticate_http_readonly", "--authenticate_http_readwrite", "--acls=" + rules}
-	master := start(t, "master", append(locked, "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms", "--credentials="+known,
+	master := start(t, "master", append(locked, "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms", "--credentials="+known, "--admins=guest,reader,ops",
 		"--authenticate_agents", "--authenticate_frameworks", "--authenticate_http_frameworks")...)
 	agent := start(t, "agent", append(locked, "--master="+master.address, "--work_dir="+filepath.Join(dir, "agent"), "--credential="+own,
 		"--http_credentials="+known, "--resources=cpus:1;mem:128;disk:64", "--registration_backoff_factor=10ms")...)

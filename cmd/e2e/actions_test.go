@@ -162,7 +162,7 @@ func govern(t *testing.T) *governed {
 	locked := g.locked()
 	g.master = start(t, "master", append(locked, "--work_dir="+filepath.Join(g.files.dir, "master"), "--allocation_interval=10ms",
 		"--credentials="+g.files.known, "--authenticate_agents", "--authenticate_frameworks", "--authenticate_http_frameworks",
-		"--log_dir="+filepath.Join(g.files.dir, "logs"))...)
+		"--log_dir="+filepath.Join(g.files.dir, "logs"), "--admins="+strings.Join(names, ","))...)
 	g.master.client = &http.Client{Transport: user{"ops", sharedSecret}}
 	g.agent = g.startAgent("ops", append(locked, "--http_credentials="+g.files.known, "--resources=cpus:4;mem:4096;disk:4096")...)
 	g.master.awaitAgents(1)

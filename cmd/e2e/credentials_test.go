@@ -44,7 +44,7 @@ func TestAuthenticationInCluster(t *testing.T) {
 	master.awaitAgents(1)
 
 	master.kill(syscall.SIGKILL)
-	master.args = append(master.args, "--credentials="+known, "--authenticate_agents", "--authenticate_frameworks",
+	master.args = append(master.args, "--credentials="+known, "--admins=node,ops", "--authenticate_agents", "--authenticate_frameworks",
 		"--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_http_frameworks")
 	master.restart()
 	master.client = &http.Client{Transport: user{"ops", secret}}

@@ -44,7 +44,7 @@ func TestCustomProgram(t *testing.T) {
 		return d
 	}
 	master := extended("master", "--registry=in_memory", "--http_authenticators=proxy", "--authenticate_http_readonly", "--authorizers=readers", "--authenticators=ticket", "--authenticate_agents",
-		"--hooks=owner", "--trace="+traces)
+		"--admins=ann,admin", "--hooks=owner", "--trace="+traces)
 	agent := extended("agent", "--master="+master.address, "--work_dir="+filepath.Join(processtest.TempDir(t), "agent"), "--authenticatee=ticket", "--hooks=host", "--container_logger=folder", "--isolation=posix/cpu,posix/mem,posix/files",
 		"--resources=cpus:1;mem:128;disk:64")
 

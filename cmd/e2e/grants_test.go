@@ -67,7 +67,7 @@ func startShared(t *testing.T) *shared {
 		return startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, name, append(args, "--work_dir="+filepath.Join(dir, name+".d"))...)
 	}
 	c.master = run("master", "--credentials="+dir+"/credentials", "--allocation_interval=10ms", "--service_principals=service", "--authenticate_agents",
-		"--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks")
+		"--admins=ops", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks")
 	master := "--master=" + c.master.address
 	c.agent = run("agent", master, "--resources=cpus:1;mem:256;disk:64", "--registration_backoff_factor=10ms", "--http_authenticators=master",
 		"--credential="+dir+"/service", "--authenticate_http_readonly", "--authenticate_http_readwrite")
@@ -185,7 +185,7 @@ func TestGrants(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
 	c := startShared(t)
-	t.Run("first grant", c.testFirstGrant)
+	t.Run("no grant", c.testNoGrant)
 	t.Run("reservations", c.testReservations)
 	t.Run("pushed images", c.testPushedImages)
 	t.Run("routes", c.testRoutes)
@@ -218,7 +218,8 @@ func TestGrantsAfterFailover(t *testing.T) {
 			write(t, dir+"/ops", "ops secret\n")
 			write(t, dir+"/ann", "ann secret\n")
 			write(t, dir+"/credentials", "ops secret\nann secret\n")
-			e := startMasters(t, dir, "--credentials="+dir+"/credentials", "--credential="+dir+"/ops", "--authenticate_http_readonly", "--authenticate_http_readwrite")
+			e := startMasters(t, dir, "--credentials="+dir+"/credentials", "--credential="+dir+"/ops", "--admins=ops",
+				"--authenticate_http_readonly", "--authenticate_http_readwrite")
 			for _, master := range e.masters {
 				master.client = &http.Client{Transport: user{"ops", "secret"}}
 			}
@@ -246,22 +247,18 @@ func TestGrantsAfterFailover(t *testing.T) {
 	}
 }
 
-// A credential has all permissions until its first grant, and never gets them back.
-func (c *shared) testFirstGrant(t *testing.T) {
-	if apps := c.must(t, "former", "app", "list"); !strings.Contains(apps, "/blog/web") {
-		t.Errorf("before the first grant: %s", apps)
-	}
-	c.fails(t, "ops", 1, "would no longer be an admin", "access", "grant", "ops", "viewer", "/shop")
-	c.fails(t, "ops", 1, "a host, a service", "access", "grant", "service", "viewer", "/shop")
-	c.must(t, "ops", "access", "grant", "former", "viewer", "/shop")
-	c.must(t, "ops", "access", "revoke", "former", "/shop")
+// A credential has no permissions without a grant, also in a cluster that has none.
+func (c *shared) testNoGrant(t *testing.T) {
 	c.fails(t, "former", 5, "troupe access grant former viewer GROUP", "app", "list")
+	c.fails(t, "former", 5, "has no grant", "access", "grant", "former", "admin", "/")
+	c.fails(t, "ops", 1, "in --admins", "access", "grant", "ops", "viewer", "/shop")
+	c.fails(t, "ops", 1, "a host, a service", "access", "grant", "service", "viewer", "/shop")
 	c.must(t, "ops", "access", "grant", "ann", "admin", "/shop")
-	c.fails(t, "ann", 5, "only an admin of / can give bob its first grant", "access", "grant", "bob", "viewer", "/shop")
-	if apps := c.must(t, "bob", "app", "list"); !strings.Contains(apps, "/blog/web") {
-		t.Errorf("a credential without a grant: %s", apps)
-	}
-	const misspelled = "no credential for Bob; check the spelling; these credentials have no grant, so they keep all permissions that the ACLs allow: bob\n"
+	c.must(t, "ann", "access", "grant", "former", "viewer", "/shop")
+	c.must(t, "former", "app", "list")
+	c.must(t, "ops", "access", "revoke", "former", "/shop")
+	c.fails(t, "former", 5, "has no grant", "app", "list")
+	const misspelled = "no credential for Bob; check the spelling\n"
 	file := filepath.Join(c.dir, "misspelled.yaml")
 	write(t, file, "id: /lab\naccess: {Bob: viewer}\n")
 	if plan := c.must(t, "ops", "plan", file); !strings.Contains(plan, misspelled) {
@@ -273,6 +270,7 @@ func (c *shared) testFirstGrant(t *testing.T) {
 	if got := c.troupe(t, "ann", "access", "grant", "Bob", "deployer", "/shop"); got.status != 0 || strings.Contains(got.stderr, "no credential") {
 		t.Errorf("the admin of a group learns about credentials: %v", got)
 	}
+	c.fails(t, "bob", 5, "has no grant", "app", "list")
 	c.must(t, "ops", "access", "revoke", "Bob", "/shop")
 	c.token(t, "ann", "viewer", "--viewer=/shop")
 	c.token(t, "ann", "ci", "--deployer=/shop", "--expires=90days")

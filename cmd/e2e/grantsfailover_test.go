@@ -29,7 +29,8 @@ func TestGrantsSurviveFailover(t *testing.T) {
 	for _, address := range addresses {
 		master := asDaemon(t, "master", []string{"master", "--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=" + strings.TrimPrefix(address, "127.0.0.1:"),
 			"--masters=" + strings.Join(addresses, ","), "--work_dir=" + filepath.Join(c.dir, address), "--credentials=" + c.dir + "/credentials",
-			"--authenticate_http_readonly", "--authenticate_http_readwrite", "--jwt_secret_key=" + c.dir + "/key", "--oidc_issuer=" + issuer, "--oidc_client_id=troupe"})
+			"--authenticate_http_readonly", "--authenticate_http_readwrite", "--jwt_secret_key=" + c.dir + "/key", "--oidc_issuer=" + issuer, "--oidc_client_id=troupe",
+			"--admins=ops"})
 		master.address = address
 		master.restart()
 		masters = append(masters, master)

@@ -108,6 +108,7 @@ func startEntrance(t *testing.T, agents, instances int) *entrance {
 	address := "127.0.0.1:" + freePort(t)
 	e.master = asDaemon(t, "master", []string{
 		"master", "--masters=" + address, "--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=" + address[len("127.0.0.1:"):], "--work_dir=" + e.path("master"),
+		"--admins=admin",
 		"--allocation_interval=10ms", "--credentials=" + e.path("credentials"), "--readonly_credentials=" + e.path("viewer"), "--service_principals=troupe",
 		"--authenticate_frameworks", "--authenticate_http_frameworks", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--secrets_key=" + e.path("key"),
 	})
@@ -375,7 +376,6 @@ func checkBalancerPermissions(t *testing.T, e *entrance, domain string) {
 		return access.Credential{Principal: name, Secret: "secret-of-" + name}
 	}
 	balancer, key := user("troupe").ForBalancer(), "/v2/routes/certificates/"+domain
-	e.must("access", "grant", "admin", "admin", "/")
 	e.must("access", "grant", "dev", "deployer", "/shop")
 	for _, marathon := range []string{e.master.address + "/services/marathon", e.marathons.leader(t).address} {
 		if got := want(http.StatusOK, balancer, "GET", marathon+key); !strings.Contains(got, "PRIVATE KEY") {

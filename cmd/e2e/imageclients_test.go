@@ -27,7 +27,7 @@ func startImageRegistry(t *testing.T, flags ...string) (master *daemon, ca, toke
 	write(t, known, "ops secret\n")
 	write(t, key, "a key for all daemons")
 	master = startTLS(t, a.client(""), "master", append(append(flags, a.flags("master")...), "--work_dir="+filepath.Join(dir, "master"), "--credentials="+known,
-		"--jwt_secret_key="+key, "--authenticate_agents", "--authenticate_frameworks", "--authenticate_http_frameworks",
+		"--admins=ops", "--jwt_secret_key="+key, "--authenticate_agents", "--authenticate_frameworks", "--authenticate_http_frameworks",
 		"--authenticate_http_readonly", "--authenticate_http_readwrite")...)
 	ca = a.path("ca", "crt")
 	eventually(t, "a token", func() error {

@@ -161,6 +161,7 @@ func startFlooded(t *testing.T) *flooded {
 	for _, port := range ports {
 		d := asDaemon(t, "master", []string{
 			"master", "--masters=" + e.zk, "--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=" + port, "--work_dir=" + filepath.Join(dir, "master-"+port),
+			"--admins=ops",
 			"--credentials=" + dir + "/credentials", "--credential=" + dir + "/service", "--service_principals=service", "--secrets_key=" + dir + "/key",
 			"--authenticate_agents", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks",
 			notRecorded,

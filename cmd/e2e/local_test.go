@@ -87,7 +87,8 @@ func TestLocalCommandWithoutCredentials(t *testing.T) {
 	t.Parallel()
 	credentials := filepath.Join(t.TempDir(), "credentials")
 	write(t, credentials, `{"credentials": [{"principal": "alice", "secret": "s"}]}`)
-	got := troupe(t, []string{"TMPDIR=" + t.TempDir(), "MESOS_AUTHENTICATE_FRAMEWORKS=true", "MESOS_CREDENTIALS=" + credentials}, "local", "--", "true")
+	env := []string{"TMPDIR=" + t.TempDir(), "MESOS_AUTHENTICATE_FRAMEWORKS=true", "MESOS_CREDENTIALS=" + credentials, "MESOS_ADMINS=alice"}
+	got := troupe(t, env, "local", "--", "true")
 	if got.status != 1 || !strings.Contains(got.stderr, "--authenticate_frameworks can't be used with a command") {
 		t.Errorf("got %v", got)
 	}

@@ -75,6 +75,7 @@ func TestOneLogin(t *testing.T) {
 	write(t, rules, `{"run_tasks": [{"principals": {"values": ["ann", "marathon"]}, "users": {"type": "ANY"}},
 		{"principals": {"type": "NONE"}, "users": {"type": "ANY"}}]}`)
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--credentials="+known, "--acls="+rules, "--service_principals=marathon", "--readonly_credentials="+readers,
+		"--admins=ann,bob,stranger",
 		"--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks")
 	startAt(t, "http", &http.Client{Transport: user{"admin", "other"}}, "marathon", "--master="+master.address, "--work_dir="+filepath.Join(dir, "marathon"),
 		"--mesos_authentication_principal=marathon", "--mesos_authentication_secret=secret", "--http_credentials=admin:other")

@@ -65,7 +65,7 @@ func TestProviderFailures(t *testing.T) {
 	write(t, key, "a key for all daemons")
 	former.away.Store(true)
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--jwt_secret_key="+key, "--http_authenticators=jwt",
-		"--authenticate_http_readonly", "--authenticate_http_readwrite", "--oidc_client_id=troupe", "--oidc_issuer="+former.issuer)
+		"--admins=ops", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--oidc_client_id=troupe", "--oidc_issuer="+former.issuer)
 	const begin = "/session/provider?to=%23%2Ftasks"
 	ui, later := newUIClient(t, master), newUIClient(t, master)
 	ui.expect(http.StatusBadGateway, "Login failed: the identity provider "+former.issuer, "GET", begin, "")
@@ -80,7 +80,7 @@ func TestProviderFailures(t *testing.T) {
 		t.Fatal(response.Status)
 	}
 	const known = `"principal":"olga@example.com"`
-	ui.expect(ok, known, "GET", "/rights", "")
+	ui.expect(ok, known, "GET", "/rights?grants=true", "")
 
 	// The provider becomes unavailable while a user is logging in.
 	later.client.CheckRedirect = func(r *http.Request, _ []*http.Request) error {
@@ -90,7 +90,7 @@ func TestProviderFailures(t *testing.T) {
 	if response := logInAtProvider(t, later.client, later.home+begin, "olga"); response.StatusCode != http.StatusBadGateway {
 		t.Error(response.Status)
 	}
-	ui.expect(ok, known, "GET", "/rights", "")
+	ui.expect(ok, known, "GET", "/rights?grants=true", "")
 	former.away.Store(false)
 
 	expect := func(reason string, proof string) {
@@ -117,7 +117,7 @@ func TestProviderFailures(t *testing.T) {
 	master.args[len(master.args)-1] = "--oidc_issuer=" + next.issuer
 	master.restart()
 	eventually(t, "the login is still valid", func() error {
-		if status, text, _ := ui.ask("GET", "/rights", ""); status != ok || !strings.Contains(text, known) {
+		if status, text, _ := ui.ask("GET", "/rights?grants=true", ""); status != ok || !strings.Contains(text, known) {
 			return fmt.Errorf("%d %s", status, text)
 		}
 		return nil
@@ -170,7 +170,7 @@ func TestLoginOverTLS(t *testing.T) {
 	write(t, known, "ann secret\n")
 	write(t, key, "a key for all daemons")
 	master := startTLS(t, a.client(""), "master", append(a.flags("master"), "--work_dir="+filepath.Join(dir, "master"), "--credentials="+known, "--jwt_secret_key="+key,
-		"--authenticate_http_readonly", "--authenticate_http_readwrite", "--oidc_issuer="+startProvider(t).issuer, "--oidc_client_id=troupe")...)
+		"--admins=ann", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--oidc_issuer="+startProvider(t).issuer, "--oidc_client_id=troupe")...)
 	ui := newUIClient(t, master)
 	ui.home, ui.client.Transport = "https://"+master.address, a.client("").Transport
 	_, port, _ := strings.Cut(master.address, ":")
@@ -200,7 +200,7 @@ func TestLoginFromStandby(t *testing.T) {
 	var masters []*daemon
 	for _, name := range []string{"a", "b"} {
 		masters = append(masters, start(t, "master", "--zk="+zk, "--quorum=2", "--zk_session_timeout=60secs", "--work_dir="+filepath.Join(dir, name),
-			"--credentials="+known, "--authenticate_http_readonly", "--authenticate_http_readwrite"))
+			"--credentials="+known, "--admins=ann", "--authenticate_http_readonly", "--authenticate_http_readwrite"))
 	}
 	var leader, standby string
 	eventually(t, "both masters know the leader", func() error {

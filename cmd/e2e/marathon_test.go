@@ -476,7 +476,7 @@ func TestMarathonUsesPrincipalOfCredential(t *testing.T) {
 	if err := os.WriteFile(credential, []byte("troupe secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--credentials="+credential, "--authenticate_http_frameworks")
+	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--credentials="+credential, "--admins=troupe", "--authenticate_http_frameworks")
 	start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--resources=cpus:1;mem:128;disk:64;ports:[31000-31100]")
 	marathon := startMarathon(t, master, "--credential="+credential)
 	marathon.request("POST", "/v2/apps", `{"id": "/prod/db", "role": "prod", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32,

@@ -23,7 +23,7 @@ func TestProviderLogin(t *testing.T) {
 	write(t, rules, `{"update_quotas": [{"principals": {"values": ["group:ops"]}, "roles": {"type": "ANY"}},
 		{"principals": {"type": "NONE"}, "roles": {"type": "ANY"}}]}`)
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--credentials="+known, "--acls="+rules, "--jwt_secret_key="+key,
-		"--authenticate_http_readonly", "--authenticate_http_readwrite", "--oidc_issuer="+issuer, "--oidc_client_id=troupe")
+		"--admins=ann", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--oidc_issuer="+issuer, "--oidc_client_id=troupe")
 
 	// The web UI.
 	ui := newUIClient(t, master)

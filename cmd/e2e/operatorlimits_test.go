@@ -25,7 +25,7 @@ func TestRateLimits(t *testing.T) {
 	write(t, known, "eager secret\ncalm secret\n")
 	// The first call of "eager" is accepted, the next one waits for a quarter of an hour, and the queue is full.
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--credentials="+known, "--authenticate_http_frameworks", "--authenticate_frameworks",
-		`--rate_limits={"limits":[{"principal":"eager","qps":0.001,"capacity":1}]}`)
+		"--admins=eager,calm", `--rate_limits={"limits":[{"principal":"eager","qps":0.001,"capacity":1}]}`)
 	awaitCalls(t, master)
 	eager := access.Credential{Principal: "eager", Secret: "secret"}
 

@@ -209,7 +209,7 @@ func TestMastersAuthenticate(t *testing.T) {
 		d := asDaemon(t, "master", slices.Concat(a.flags(fmt.Sprint("master-", i)), []string{
 			"--masters=" + e.zk, "--ip=127.0.0.1", "--hostname=127.0.0.1", fmt.Sprintf("--port=%d", first+i), "--allocation_interval=10ms",
 			"--work_dir=" + filepath.Join(dir, fmt.Sprintf("master-%d", i)), "--credentials=" + known, "--credential=" + own,
-			"--authenticate_agents", "--authenticate_frameworks", "--authenticate_http_frameworks"}))
+			"--admins=masters,marathon", "--authenticate_agents", "--authenticate_frameworks", "--authenticate_http_frameworks"}))
 		d.args = append([]string{"master"}, d.args...)
 		d.address, d.scheme, d.client = address, "https", a.client("")
 		d.restart()

@@ -82,6 +82,7 @@ func startTeam(t *testing.T) *team {
 		return startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, name, append(args, "--work_dir="+filepath.Join(dir, name))...)
 	}
 	c.master = run("master", "--credentials="+dir+"/credentials", "--readonly_credentials="+dir+"/reader", "--acls="+dir+"/acls", "--allocation_interval=10ms",
+		"--admins=ops,guest,web,keeper,stranger",
 		"--service_principals=service", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks")
 	master := "--master=" + c.master.address
 	c.agent = run("agent", master, "--resources=cpus:1;mem:256;disk:64", "--registration_backoff_factor=10ms", "--http_authenticators=master",

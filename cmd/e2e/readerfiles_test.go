@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// After the first grant, the credential that all users of a host share opens only the files that a viewer may read. This
+// The credential that all users of a host share opens only the files that a viewer may read, also in a cluster without grants. This
 // also applies to requests without a credential, where reads don't require one.
 func TestReaderOpensFilesOfViewers(t *testing.T) {
 	t.Parallel()
@@ -26,7 +26,7 @@ func TestReaderOpensFilesOfViewers(t *testing.T) {
 				return startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, name, append(args, flags...)...)
 			}
 			c := &shared{team: team{dir: dir}, secrets: map[string]string{}}
-			c.master = run("master", "--credentials="+dir+"/ops", "--allocation_interval=10ms")
+			c.master = run("master", "--credentials="+dir+"/ops", "--admins=ops", "--allocation_interval=10ms")
 			c.agent = run("agent", "--master="+c.master.address, "--http_credentials="+dir+"/ops", "--resources=cpus:1;mem:256;disk:64", "--registration_backoff_factor=10ms")
 			c.must(t, "ops", "execute", "--name=task", "--command=echo private > data")
 			var state struct {
@@ -55,13 +55,6 @@ func TestReaderOpensFilesOfViewers(t *testing.T) {
 			if flags == nil {
 				readers = append(readers, "unknown")
 			}
-			for _, name := range readers {
-				eventually(t, "all files are readable", func() error { return reads(name, "/data", http.StatusOK) })
-			}
-			eventually(t, "the master creates a token", func() error {
-				got := c.troupe(t, "ops", "token", "create", "first", "--viewer=/shop")
-				return errorUnless(got.status == 0, "result", got)
-			})
 			for _, name := range readers {
 				eventually(t, "the data is closed", func() error { return reads(name, "/data", http.StatusForbidden) })
 				if err := reads(name, "/stdout", http.StatusOK); err != nil {

@@ -119,6 +119,8 @@ func (c releasedCluster) start(name string, flags ...string) {
 	command := strings.TrimRight(name, "-123")
 	if name == "agent" {
 		flags = append(flags, "--runtime_dir="+processtest.TempDir(c.t))
+	} else if command == "master" {
+		flags = append(flags, "--admins=ops,service") // a step of the upgrade to 0.5.0
 	}
 	d := asDaemon(c.t, command, append([]string{command, "--config=" + filepath.Join(releasedRoot, name+".yaml")}, flags...))
 	d.address, d.client = "127.0.0.1:"+releasedPorts[name], &http.Client{Transport: user{"ops", "secret"}}

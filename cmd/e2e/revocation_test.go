@@ -59,7 +59,7 @@ func startInviting(t *testing.T, joined ...string) *inviting {
 		}
 		args := []string{"master", "--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=" + strings.TrimPrefix(address, "127.0.0.1:"),
 			"--work_dir=" + filepath.Join(c.dir, fmt.Sprint("master-", i)), "--invitations=" + folder, "--credentials=" + filepath.Join(c.dir, "credential"),
-			"--authenticate_agents", "--authenticate_http_readonly", "--authenticate_http_readwrite"}
+			"--admins=troupe", "--authenticate_agents", "--authenticate_http_readonly", "--authenticate_http_readwrite"}
 		if len(joined) > 1 {
 			args = append(args, "--masters="+c.zk)
 		}

@@ -18,7 +18,7 @@ func TestWebUIHidesForbiddenActions(t *testing.T) {
 	write(t, known, "reader secret\nops secret\n")
 	write(t, rules, acls("reader"))
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms", "--acls="+rules, "--credentials="+known,
-		"--authenticate_http_readonly", "--authenticate_http_readwrite")
+		"--admins=reader,ops", "--authenticate_http_readonly", "--authenticate_http_readwrite")
 	master.client = &http.Client{Transport: user{"ops", "secret"}}
 	start(t, "agent", "--master="+master.address, "--work_dir="+filepath.Join(dir, "agent"), "--resources=cpus:1;mem:128;disk:64", "--registration_backoff_factor=10ms")
 	master.awaitAgents(1)

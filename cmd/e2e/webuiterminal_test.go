@@ -22,7 +22,8 @@ func TestWebUITerminal(t *testing.T) {
 	write(t, known, "ann secret\nagent secret\n")
 	write(t, own, "agent secret\n")
 	locked := []string{"--authenticate_http_readonly", "--authenticate_http_readwrite"}
-	master := start(t, "master", append(locked, "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms", "--credentials="+known, "--authenticate_agents")...)
+	master := start(t, "master", append(locked, "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms",
+		"--credentials="+known, "--admins=ann,agent", "--authenticate_agents")...)
 	master.client = &http.Client{Transport: user{"ann", "secret"}}
 	start(t, "agent", append(locked, "--master="+master.address, "--work_dir="+filepath.Join(dir, "agent"), "--credential="+own,
 		"--http_credentials="+known, "--resources=cpus:1;mem:128;disk:64", "--registration_backoff_factor=10ms")...)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -47,48 +46,13 @@ func twoAddresses(t *testing.T) []string {
 	return []string{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)}
 }
 
-// Leader and standby each remember the first grant, and refuse users when they restart alone.
-func TestMastersRememberGrants(t *testing.T) {
-	hosttest.Long(t)
-	members, dirs := twoAddresses(t), []string{processtest.TempDir(t), processtest.TempDir(t)}
-	masters := []*Node{startClosed(t, dirs[0], members[0], members...), startClosed(t, dirs[1], members[1], members...)}
-	hosttest.Eventually(t, "the grant is stored", func() error {
-		for _, address := range members {
-			if statusFor(t, "service", http.MethodPost, address, "/access", `[{"principal":"ann","level":"viewer","group":"/shop"}]`) == http.StatusOK {
-				return nil
-			}
-		}
-		return errors.New("no master accepts it")
-	})
-	for _, dir := range dirs {
-		hosttest.Eventually(t, "the master records the grant", func() error {
-			if content, err := os.ReadFile(filepath.Join(dir, access.RecordFile)); !strings.Contains(string(content), "true") {
-				return fmt.Errorf("%s, %v", content, err)
-			}
-			return nil
-		})
-	}
-	masters[0].Stop()
-	masters[1].Stop()
-	for i, address := range members {
-		alone := startClosed(t, dirs[i], address, members...)
-		for principal, want := range map[string][2]int{"ann": {503, 503}, "service": {200, 400}} { // The empty backup is invalid.
-			got := [2]int{statusFor(t, principal, http.MethodGet, address, "/metrics/snapshot", ""), statusFor(t, principal, http.MethodPost, address, "/quorum/restore", "")}
-			if got != want {
-				t.Errorf("master %d: %s gets the statuses %v, want %v", i, principal, got, want)
-			}
-		}
-		alone.Stop()
-	}
-}
-
-// Users read from a master without a leader only if it has a valid record of a cluster without grants.
+// A master without a leader starts with any record, and refuses users.
 func TestRecordOfGrants(t *testing.T) {
 	stored, err := os.ReadFile("testdata/grants/format1/" + access.RecordFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for content, want := range map[string]int{string(stored): 200, "": 503, "{": 503, `{"format":2}`: 503} {
+	for _, content := range []string{string(stored), "", "{", `{"format":2}`} {
 		members, dir := twoAddresses(t), processtest.TempDir(t)
 		if content != "" { // Version 0.1.0 has no record.
 			if err := os.WriteFile(filepath.Join(dir, access.RecordFile), []byte(content), 0o600); err != nil {
@@ -97,7 +61,7 @@ func TestRecordOfGrants(t *testing.T) {
 		}
 		startClosed(t, dir, members[0], members...)
 		read, change := statusFor(t, "ann", http.MethodGet, members[0], "/metrics/snapshot", ""), statusFor(t, "ann", http.MethodPost, members[0], "/quorum/restore", "")
-		if read != want || change != http.StatusServiceUnavailable {
+		if read != http.StatusServiceUnavailable || change != http.StatusServiceUnavailable {
 			t.Errorf("with the record %q: status %d for a read, %d for a change", content, read, change)
 		}
 	}
@@ -114,27 +78,6 @@ func TestGrantsAreFencedByTheTerm(t *testing.T) {
 	earlier.end()
 	if _, err := store.Ask(t.Context(), &local.ListGrantees{}); err == nil {
 		t.Error("the store has reached the registrar after its term")
-	}
-}
-
-// Each master learns the limited credentials of the other, whichever of them leads.
-func TestMastersExchangeLimitedCredentials(t *testing.T) {
-	t.Parallel()
-	hosttest.Long(t)
-	members, dirs := twoAddresses(t), []string{processtest.TempDir(t), processtest.TempDir(t)}
-	for i, name := range []string{"ann", "bob"} {
-		if err := os.WriteFile(filepath.Join(dirs[i], access.RecordFile), fmt.Appendf(nil, `{"format":1,"enforced":true,"limited":[%q]}`, name), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		startClosed(t, dirs[i], members[i], members...)
-	}
-	for _, dir := range dirs {
-		hosttest.Eventually(t, "the master records both", func() error {
-			if content, err := os.ReadFile(filepath.Join(dir, access.RecordFile)); !strings.Contains(string(content), `["ann","bob"]`) {
-				return fmt.Errorf("%s, %v", content, err)
-			}
-			return nil
-		})
 	}
 }
 

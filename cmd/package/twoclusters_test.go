@@ -68,7 +68,6 @@ func TestTwoClusters(t *testing.T) {
 	l.must(shown(t, "restore", "troupe app restart shop/db --context=drill"))
 	second.MustRun("troupe tasks | grep shop_db")
 	second.wantNoKit(l)
-	second.Await(`troupe trouble -o json | jq -e 'all(.troubles[]?; .kind != "grants_lost")'`) // The kit has no grants, but this cluster had one.
 
 	// An alias that leads to another cluster changes nothing there.
 	second.MustRun("echo Port 2222 >> /etc/ssh/sshd_config; systemctl restart ssh")

@@ -31,10 +31,12 @@ const (
 	SecondWriter = "second-writer"
 	// LoseMajority means that a replicated database may lose writes or stay down.
 	LoseMajority = "lose-majority"
+	// LoseAccess means that a user can no longer use the cluster.
+	LoseAccess = "lose-access"
 )
 
 // Kinds lists all kinds.
-var Kinds = []string{DeleteData, LeaveData, SecondWriter, LoseMajority}
+var Kinds = []string{DeleteData, LeaveData, SecondWriter, LoseMajority, LoseAccess}
 
 // New returns a consequence with a formatted text.
 func New(kind, subject, format string, args ...any) *Consequence {

@@ -38,7 +38,7 @@ const give = (grant) => change(`${grant.principal} is now ${grant.level} of ${gr
 /** @param {Partial<Grant>} grant */
 const set = (grant = {}) => ask({
   title: grant.principal ? 'Change the level' : 'Grant access', button: 'Grant',
-  about: `${aboutLevels} With the first grant, a user permanently loses the permissions that credentials have by default.`,
+  about: aboutLevels,
   fields: [field('principal', 'Principal', {required: true, readonly: !!grant.principal, value: grant.principal, hint: 'A user, group:NAME for a group of the identity provider, or token:NAME'}), levelAndGroup(grant)],
   act: (values) => give(grantOf(values)),
 });
@@ -86,7 +86,7 @@ export function accessPage() {
       created && h('p', {class: 'notice hint'}, 'Copy this line into a file for --credential. It can’t be shown again.\n', h('code', null, created)),
       grants && table({
         title: 'Grants', rows: grants, changed, stacked: true, text: (grant) => `${grant.principal} ${grant.level} ${grant.group}`,
-        empty: 'No grants: all users have the permissions of the ACLs.',
+        empty: 'No grants.',
         columns: [
           {title: 'Group', cell: (grant) => grant.group, by: (grant) => grant.group},
           {title: 'Principal', cell: (grant) => grant.principal, by: (grant) => grant.principal},

@@ -80,7 +80,6 @@ var table = []Kind{
 	{"peer_rejected", warning, warning, Services, Separate, 3 * time.Minute, "The master rejects a program with libmesos that announces a wrong address."},
 	{"daily_backup_failed", warning, warning, Services, Separate, usual, "A master can't write its daily backup."},
 	{"data_key_missing", critical, critical, Services, Separate, usual, "The leading master lacks the key of the secrets."},
-	{"grants_lost", critical, critical, Services, Separate, usual, "The masters' state lacks the grants that the cluster has had."},
 	{"unauthenticated", critical, critical, Services, Separate, usual, "Other machines can run commands through a daemon without a credential."},
 	{"grants_unenforced", critical, critical, Services, Separate, usual, "A daemon doesn't enforce grants, so users can bypass them."},
 	{"token_expiring", warning, warning, Services, Separate, usual, "A token in use expires within two weeks, or has expired. The problem ends when the token is revoked."},

@@ -35,8 +35,11 @@ type Server struct {
 
 // ServeGrants handles /access. Viewers of a group see its grants, so that they can plan its file.
 func (s *Server) ServeGrants(w http.ResponseWriter, r *http.Request) {
-	if name := handler.NameBelow(r, "/access"); name != "" {
-		s.serveNodes(w, r, "/access/"+name)
+	if name := handler.NameBelow(r, "/access"); "/access/"+name == gateway.InputsPath {
+		s.Inputs(w, r)
+		return
+	} else if name != "" {
+		web.NotFound().Send(w)
 		return
 	}
 	if r.Method == http.MethodPost {
@@ -72,24 +75,6 @@ func clientLevels(joined []*local.JoinedHost, grantees []*local.Grantee) (levels
 		}
 	}
 	return levels
-}
-
-// serveNodes handles the requests of standbys and services below /access.
-func (s *Server) serveNodes(w http.ResponseWriter, r *http.Request, path string) {
-	switch {
-	case path == gateway.InputsPath:
-		s.Inputs(w, r)
-	case path != access.LimitedPath || s.Access == nil || s.Access.Grants == nil:
-		web.NotFound().Send(w)
-	case r.Method != http.MethodPost:
-		web.Value(w, http.StatusOK, s.Access.Grants.Limited())
-	default:
-		var names []string
-		if s.readChange(w, r, &names) {
-			s.Access.Grants.AddLimited(names)
-			web.Value(w, http.StatusOK, struct{}{})
-		}
-	}
 }
 
 func visibleGrants(who rights.Set, of *local.Grantee) []access.Grant {

@@ -18,7 +18,7 @@ func (s *Server) reportOf(r *http.Request, changes []access.Grant) (report acces
 	for _, grantee := range grantees {
 		all = append(all, visibleGrants(access.Rights(r), grantee)...)
 	}
-	warnings := []string{s.Access.GrantWarning(r, s.Store, changes)}
+	warnings := []string{s.Access.GrantWarning(r, changes)}
 	for _, change := range changes {
 		report.Remaining += access.HigherGrants(all, change)
 		if change.Level == rights.None {

@@ -33,9 +33,7 @@ var allowed = map[string]string{
 	"cmd/node/internal/snapshotjobs/worker.go":           "claims snapshot jobs, which contain keys, and reports their results",
 
 	// Decisions about the HTTP request of a user, which no actor receives before it is authorized.
-	"cluster/access/limited.go":                "exchanges the list of limited users with the leading master",
 	"cluster/access/masters.go":                "asks the leading master for the permissions of a user",
-	"cluster/access/readers.go":                "asks the leading master whether the cluster has grants",
 	"cluster/access/revocations.go":            "exchanges the revocations of tokens and grants with the leading master",
 	"cluster/api/gateway/inputs.go":            "asks the leading master whether a deployer may change a definition",
 	"cluster/api/internal/secretapi/logins.go": "asks the leading master for a login, which must not be recorded",

@@ -10,6 +10,7 @@ authenticate_frameworks: true
 authenticate_http_frameworks: true
 authenticate_http_readwrite: true
 service_principals: troupe
+admins: troupe
 network_range: auto
 contended_offer_timeout: 10secs
 secrets_authority: /etc/troupe/ssl

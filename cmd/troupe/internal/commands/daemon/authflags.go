@@ -149,7 +149,7 @@ type masterAuthFlags struct {
 	authenticator                      string
 	credential                         string // path
 	invitations                        string // directory
-	services                           string // comma-separated principals
+	services, admins                   string // comma-separated principals
 	oidc                               *openid.Provider
 	secretKeys                         node.SecretKeys
 }
@@ -165,6 +165,7 @@ func defineMasterAuthFlags(set *flags.Set) *masterAuthFlags {
 	set.PathVar(&f.credential, "credential", "file with the principal and secret that all masters of --masters share to authenticate to each other")
 	set.TextVar(&f.invitations, "invitations", "directory with the authority and the invitations of `troupe invite`, which lets hosts join")
 	set.TextVar(&f.services, "service_principals", "principals of frameworks whose APIs and pages are available in the master's web UI, comma-separated")
+	set.TextVar(&f.admins, "admins", "principals that need no grant, such as those of operators, agents and frameworks, comma-separated")
 	f.oidc = openid.New("", "", "", "")
 	set.TextVar(&f.oidc.Issuer, "oidc_issuer", "URL of an OpenID Connect provider at which users log in; requires --jwt_secret_key")
 	set.TextVar(&f.oidc.ClientID, "oidc_client_id", "ID of this cluster at the OpenID Connect provider, as a public client")
@@ -188,6 +189,7 @@ func (f *masterAuthFlags) apply(options *node.MasterOptions, log zerolog.Logger)
 	}
 	wire := &access.Wire{Timeout: f.timeout, Authorizer: authorizer}
 	wire.Grants = &access.Grants{Credentials: setup.Credentials, Services: cli.SplitList(f.services), Provider: f.oidc.Issuer != ""}
+	wire.Grants.Admins, wire.Grants.Permissive = cli.SplitList(f.admins), f.admins == "" && hasOriginalName()
 	if options.SecretKeys = f.secretKeys; f.secretKeys.File != "" {
 		if err := secretstore.CheckKeyFile(f.secretKeys.File); err != nil {
 			return inFlag("secrets_key", err)
@@ -273,7 +275,24 @@ func (f *masterAuthFlags) apply(options *node.MasterOptions, log zerolog.Logger)
 	if f.services != "" && options.Access.IsClosed() && !(f.frameworks && f.httpFrameworks) {
 		return errors.New("flag --service_principals requires --authenticate_frameworks and --authenticate_http_frameworks: otherwise any client can claim to be such a service")
 	}
-	return f.proveMasters(options, log)
+	return cmp.Or(f.proveMasters(options, log), f.checkAdmins(options))
+}
+
+// checkAdmins returns an error if the master would lock out its operators, agents or frameworks, because nothing tells them from users.
+func (f *masterAuthFlags) checkAdmins(options *node.MasterOptions) error {
+	grants, isClosed := options.Access.Grants, options.Access.IsClosed()
+	if at := slices.IndexFunc(grants.Admins, func(name string) bool { return strings.Contains(name, ":") }); at >= 0 {
+		return fmt.Errorf("flag --admins can't list tokens or groups; run `troupe access grant %s admin /`", cli.Printable(grants.Admins[at]))
+	}
+	isNeeded := slices.ContainsFunc(grants.Credentials.Principals(), func(name string) bool { return !slices.Contains(grants.Services, name) })
+	isNeeded = isNeeded || isClosed && len(grants.Services) == 0
+	// A master that stores nothing and accepts all changes has no cluster from which anyone could be locked out.
+	hasCluster := options.WorkDir != "" || isClosed || f.agents || f.frameworks
+	if isNeeded && hasCluster && len(grants.Admins) == 0 && !grants.Permissive {
+		return errors.New("flag --admins is required, because principals have no access without a grant. " +
+			"List the principals of your agents, your frameworks and at least one operator")
+	}
+	return nil
 }
 
 // proveMasters enables authentication between the masters of a quorum if agents must authenticate, or if credentials
@@ -341,7 +360,7 @@ func (f *agentAuthFlags) apply(options *node.AgentOptions, log zerolog.Logger) e
 	options.Access = &access.Guard{Group: access.AgentEndpoints, Prefix: "mesos-agent-", Authorizer: authorizer, Log: log}
 	options.Access.Sites = f.site.sites(nodeNames(options.Hostname, options.TLS)...)
 	setup.Masters = &access.Masters{}
-	options.Masters, options.Access.Masters = setup.Masters, setup.Masters
+	options.Masters, options.Access.OpenSandboxes = setup.Masters, hasOriginalName()
 	if err = f.closeRealms(options.Access, setup, file, demand{access.Executor, f.executors, "authenticate_http_executors", "jwt"}); err != nil {
 		return err
 	}

@@ -2,6 +2,9 @@ package daemon
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/rs/zerolog"
@@ -27,6 +30,7 @@ func TestRateLimitsWithoutAuthentication(t *testing.T) {
 		settings := map[string]string{"rate_limits": test.limits}
 		if test.authenticated {
 			settings["credentials"], settings["authenticate_frameworks"], settings["authenticate_http_frameworks"] = "testdata/credentials", "true", "true"
+			settings["admins"] = "web"
 		}
 		for name, value := range settings {
 			if err := set.Set(name, value); err != nil {
@@ -39,6 +43,31 @@ func TestRateLimitsWithoutAuthentication(t *testing.T) {
 		}
 		if warned := bytes.Contains(said.Bytes(), []byte("--rate_limits")); warned != test.warned {
 			t.Errorf("%s, authenticated: %t: said %q", test.limits, test.authenticated, &said)
+		}
+	}
+}
+
+// A master doesn't start if its agents, frameworks or operators would count as users without a grant.
+func TestMasterRequiresAdmins(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "credentials")
+	if err := os.WriteFile(file, []byte("agent secret\nmarathon secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for arguments, want := range map[string]string{
+		"":                                    "--admins is required",
+		"--service_principals=marathon":       "--admins is required",
+		"--service_principals=marathon,agent": "",
+		"--admins=agent":                      "",
+		"--admins=agent,token:ci":             "can't list tokens",
+	} {
+		set := flags.On(pflag.NewFlagSet("master", pflag.ContinueOnError))
+		f := defineMasterAuthFlags(set)
+		if err := set.FlagSet.Parse(append(strings.Fields(arguments), "--credentials="+file)); err != nil {
+			t.Fatal(err)
+		}
+		err := f.apply(&node.MasterOptions{WorkDir: t.TempDir()}, zerolog.Nop())
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", arguments, err, want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func newAccessCommand() *cobra.Command {
   deployer  also changes confined apps and jobs, secrets and volumes, and runs commands in tasks
   admin     also manages grants and tokens; in the group /, everything else
 
-After the first grant, users of the identity provider have no other permissions, except for those in rules of the ACLs.`,
+Users have no other permissions, except for those in rules of the ACLs.`,
 	}
 	command.AddCommand(newListCommand(), newGrantCommand(), newRevokeCommand(), newWhoamiCommand())
 	return command
@@ -116,7 +116,6 @@ func newGrantCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:     "grant PRINCIPAL LEVEL GROUP",
 		Short:   "Set the level of a principal in a group",
-		Long:    "Set the level of a principal in a group. With its first grant, a user permanently loses the permissions that credentials have by default.",
 		Example: "  troupe access grant group:shop-dev deployer /shop\n  troupe access grant ann@example.com admin /",
 		Args:    cli.Arguments(3, 3, "a principal, a level and a group, as in ann deployer /shop"),
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -42,6 +43,8 @@ type rolling struct {
 	ignoreBatch, yes bool
 	// ignoredApps are IDs of apps and groups.
 	ignoredApps []string
+	// user accepts the consequences of an upgrade.
+	user *consent.Consent
 }
 
 const rollingHelp = `
@@ -62,6 +65,8 @@ func newRollingCommand(others Commands, command *cobra.Command, a action) *cobra
 	set.BoolVar(&r.ignoreBatch, "ignore_batch", "don't wait for batch jobs; they start again or fail")
 	if a.kind() == local.HostMaintenance_REBOOT {
 		command.Flags().BoolVarP(&r.yes, "yes", "y", false, "don't ask if apps will be down")
+	} else {
+		r.user = consent.Define(set)
 	}
 	atCluster(command, others, func(ctx context.Context, c *cluster, args []string) error {
 		r.maintenance = &maintenance{cluster: c, timeout: *timeout, ignoreLimits: *ignoreLimits}
@@ -137,8 +142,8 @@ func (r *rolling) connectAll(ctx context.Context, all []*host, words []string, s
 	})
 }
 
-// announce prints the outages to expect. Before a new upgrade, it also saves the masters' state. Before a new reboot, it asks the user to
-// confirm the outages.
+// announce prints the outages to expect. Before a new upgrade, it also checks who loses access, and saves the masters' state. Before a new
+// reboot, it asks the user to confirm the outages.
 func (r *rolling) announce(ctx context.Context, all []*host, isNew bool) error {
 	left := where(r.hosts, func(h *host) bool {
 		state := r.record.Host(h.address)
@@ -163,6 +168,9 @@ func (r *rolling) announce(ctx context.Context, all []*host, isNew bool) error {
 	switch {
 	case !isNew:
 	case r.action.kind() == local.HostMaintenance_UPGRADE:
+		if err := r.requireAccess(ctx, left); err != nil {
+			return err
+		}
 		return r.backUp(ctx)
 	case len(outages) > 0 && !r.yes:
 		return terminal.Confirm("Reboot " + names(left) + "?")

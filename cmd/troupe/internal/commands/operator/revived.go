@@ -245,9 +245,6 @@ func revived(restored, present *local.GranteesListed, now time.Time) (lines []st
 			lines = append(lines, "grant of "+grantee.Principal+": "+describeGrants(gained))
 		}
 	}
-	if present.Enforced && !restored.Enforced {
-		lines = append(lines, "users of the identity provider: no longer limited on masters without --service_principals, because the backup is older than the first grant")
-	}
 	return lines
 }
 

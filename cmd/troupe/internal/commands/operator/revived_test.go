@@ -51,9 +51,6 @@ func TestRevived(t *testing.T) {
 	if got := revived(present, present, time.Now()); got != nil {
 		t.Errorf("a current backup brings back %q", got)
 	}
-	if got := revived(&local.GranteesListed{}, &local.GranteesListed{Enforced: true}, time.Now()); len(got) != 1 {
-		t.Errorf("a backup from before the first grant brings back %q", got)
-	}
 }
 
 func TestRevokedClientsAreNotRevived(t *testing.T) {
