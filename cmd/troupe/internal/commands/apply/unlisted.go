@@ -78,7 +78,7 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 	}
 	listed := found.names()
 	for name, variables := range stored {
-		switch service := variables[compose.ServiceVariable]; {
+		switch service := variables[chronos.ServiceVariable]; {
 		case !found.covers(variables[chronos.GroupVariable]), listed[[2]string{job, name}], p.project.isInactive(service):
 		case p.project.hasApp(service) && name == compose.JobName(service):
 			changes = append(changes, change{Kind: job, ID: name, Action: remove, Note: "becomes the app " + service, first: true})

@@ -23,9 +23,6 @@ import (
 // This file converts the services that have a schedule to jobs. Such a service first passes the steps of an app that concern its
 // container, so it gets the same image, variables, volumes and networks. The result is then rewritten in the format of Chronos.
 
-// ServiceVariable marks the job of a service. Its value is the ID that the service has as an app.
-const ServiceVariable = "TROUPE_SERVICE"
-
 // jobFields are the fields of a job that x-troupe can set. It can also have env and secrets, in the format of an app.
 var jobFields = []string{
 	"schedule", "scheduleTimeZone", "retries", "maxCompletionTime", "concurrent", "disabled", "cpus", "mem", "disk", "owner", "description", "confined",
@@ -181,7 +178,7 @@ func (s *composeService) setJobResources(job object) {
 func (s *composeService) setJobVariables(job object) {
 	set := func(name, key string, value any) { add(job, "environmentVariables", object{"name": name, key: value}) }
 	set(chronos.GroupVariable, "value", s.Group)
-	set(ServiceVariable, "value", s.idOf(s.Name))
+	set(chronos.ServiceVariable, "value", s.idOf(s.Name))
 	if name := field(s.app, "labels", marathon.BuiltImageLabel); name != nil {
 		set(marathon.BuiltImageLabel, "value", name)
 	}
