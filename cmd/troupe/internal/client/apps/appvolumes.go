@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // NamedVolumes returns the named volumes of an app. It asks Marathon only if the definition has any.
@@ -19,9 +20,9 @@ func NamedVolumes(ctx context.Context, client marathonapi.Client, app marathonap
 
 // OwnVolumesAt returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
 func OwnVolumesAt(ctx context.Context, client marathonapi.Client, id string, pod bool) (volumes []string, err error) {
-	add := func(host string, local []marathonapi.LocalVolume) {
+	add := func(host string, local []*pb.LocalVolume) {
 		for _, volume := range local {
-			volumes = append(volumes, volume.ContainerPath+" on "+host)
+			volumes = append(volumes, volume.GetContainerPath()+" on "+host)
 		}
 	}
 	if pod {

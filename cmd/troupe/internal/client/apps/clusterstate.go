@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -150,31 +150,17 @@ func (s *clusterState) History(id string) operation.History {
 
 func (s *clusterState) Deployments() []*pb.Deployment {
 	if s.deployments == nil {
-		var texts []json.RawMessage
-		s.get("/v2/deployments", &texts)
-		s.deployments = make([]*pb.Deployment, len(texts))
-		for i, text := range texts {
-			s.deployments[i] = &pb.Deployment{}
-			s.decode(text, s.deployments[i])
-		}
+		s.get("/v2/deployments", &s.deployments)
 	}
 	return s.deployments
 }
 
 func (s *clusterState) Deployment(id string) *pb.Deployment {
-	if at := slices.IndexFunc(s.Deployments(), func(d *pb.Deployment) bool { return d.GetId() == id }); at >= 0 {
-		return s.deployments[at]
-	}
-	return nil
+	return ordered.First(s.Deployments(), func(d *pb.Deployment) bool { return d.GetId() == id })
 }
 
 func (s *clusterState) Abort(deploymentID string) *pb.Abort {
-	for _, a := range s.Aborts(s.ctx) {
-		if a.DeploymentID == deploymentID {
-			return &pb.Abort{DeploymentId: &a.DeploymentID, AppId: &a.AppID, Reason: &a.Reason, TaskId: &a.TaskID}
-		}
-	}
-	return nil
+	return ordered.First(s.Aborts(s.ctx), func(a *pb.Abort) bool { return a.GetDeploymentId() == deploymentID })
 }
 
 // Replaced returns nil, because only an operation in progress has replaced apps.
@@ -182,5 +168,5 @@ func (s *clusterState) Replaced(string) *pb.App { return nil }
 
 func (s *clusterState) HasActiveRelease(deploymentID string) bool {
 	runs, _ := s.Runs(s.ctx, "") // The operation itself reports errors.
-	return slices.ContainsFunc(runs, func(r marathonapi.Run) bool { return r.Active && r.DeploymentID == deploymentID })
+	return slices.ContainsFunc(runs, func(r *pb.Run) bool { return r.Active && r.DeploymentId == deploymentID })
 }

@@ -73,8 +73,9 @@ func (c *Change) FailedStepsOf(ctx context.Context, parts ...*pb.Part) (map[stri
 	runs, err := c.Runs(ctx, "")
 	failed := map[string]string{}
 	for _, run := range runs {
-		if run.State == "failed" && slices.ContainsFunc(parts, func(part *pb.Part) bool { return part.DeploymentId == run.DeploymentID && part.DeploymentId != "" }) {
-			failed[run.AppID] = cli.Printable(text.FirstLine(run.Message))
+		hasRun := func(part *pb.Part) bool { return part.DeploymentId == run.DeploymentId && part.DeploymentId != "" }
+		if run.State == "failed" && slices.ContainsFunc(parts, hasRun) {
+			failed[run.AppId] = cli.Printable(text.FirstLine(run.Message))
 		}
 	}
 	return failed, err

@@ -15,8 +15,8 @@ import (
 )
 
 // WarnOfDomain prints a problem of a domain.
-func WarnOfDomain(warnings io.Writer, d marathonapi.Domain, problem marathonapi.DomainProblem) {
-	fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.Title()+": "+problem.Text+". "+problem.Advice)))
+func WarnOfDomain(warnings io.Writer, d *pb.DomainStatus, problem *pb.DomainProblem) {
+	fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+marathonapi.Title(d)+": "+problem.Text+". "+problem.Advice)))
 }
 
 // domainsWait limits the wait for routes and certificates after a change.
@@ -39,7 +39,7 @@ func (d Declared) ReportDomains(ctx context.Context, out, warnings io.Writer, id
 		}
 		WarnOfBypass(ctx, d.API, warnings, app)
 		for _, domain := range app.Domains {
-			fmt.Fprintln(out, cli.Printable("app "+id+": "+domain.URL))
+			fmt.Fprintln(out, cli.Printable("app "+id+": "+domain.Url))
 			for _, problem := range domain.Problems {
 				WarnOfDomain(warnings, domain, problem)
 			}
@@ -50,8 +50,10 @@ func (d Declared) ReportDomains(ctx context.Context, out, warnings io.Writer, id
 // AwaitDomains waits until the domains of an app work or can't work yet, and returns its state then.
 func (f Rollouts) AwaitDomains(ctx context.Context, app marathonapi.App, began time.Time) (_ marathonapi.App, err error) {
 	defer cli.ShowActivity(func() string { return "waiting for routes and certificates" })()
-	isStarting := func(d marathonapi.Domain) bool { return d.Has("instance_down") && time.Since(began) < listenWait }
-	for err == nil && (slices.ContainsFunc(app.Domains, marathonapi.Domain.IsPending) || slices.ContainsFunc(app.Domains, isStarting)) && time.Since(began) < domainsWait {
+	isStarting := func(d *pb.DomainStatus) bool {
+		return marathonapi.IsPending(d) || marathonapi.HasProblem(d, "instance_down") && time.Since(began) < listenWait
+	}
+	for err == nil && slices.ContainsFunc(app.Domains, isStarting) && time.Since(began) < domainsWait {
 		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return app, context.Cause(ctx)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/effects"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -61,7 +62,7 @@ func typedApp(fields map[string]any) (*pb.App, error) {
 		return app, nil
 	}
 	text, _ := json.Marshal(fields) // It was decoded from JSON.
-	if err := DecodeMessage(text, app); err != nil {
+	if err := builtin.Decode(text, app); err != nil {
 		return nil, fmt.Errorf("read the definition of %s: %w", fields["id"], err)
 	}
 	return app, nil

@@ -153,7 +153,7 @@ func (c *Change) explainRemoved(ctx context.Context, part *pb.Part) (err error) 
 			continue
 		}
 		advice := "To get it back, apply its former file with --prune."
-		if d, _ := c.Deployment(ctx, part.DeploymentId); d.Affects(t.Id) {
+		if slices.Contains(c.Deployment(ctx, part.DeploymentId).Affected(), t.Id) {
 			advice = "To get it back: troupe app cancel " + cli.Printable(part.Targets[0].Id)
 		}
 		err = errors.Join(err, fmt.Errorf("app %s: stays removed, and other apps can't reach it by its name. %s", t.Id, advice))
@@ -223,7 +223,7 @@ func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *
 		return describeRestored(restored)
 	case slices.Contains(c.Notes(pb.Note_NEW_IMAGE_ON_VOLUME), t.Id):
 		return keepsNewImage
-	case cli.IsNotFound(err) && !t.Pod, abort != nil && abort.DeploymentID == t.DeploymentId:
+	case cli.IsNotFound(err) && !t.Pod, abort != nil && abort.GetDeploymentId() == t.DeploymentId:
 		return "not changed, because it is deployed together with " + failed
 	case slices.Contains(c.Notes(pb.Note_MOVED_PORT), t.Id) && part.Failure.Kind != pb.Failure_ABORTED:
 		return fmt.Sprintf("has given a published port to %s; to return it: troupe app rollback --force %s", failed, t.Id)
@@ -238,7 +238,8 @@ func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *
 	case t.Complete:
 		return ""
 	}
-	if d, _ := c.Deployment(ctx, t.DeploymentId); d.IsUpdating(t.Id) {
+	d := c.Deployment(ctx, t.DeploymentId)
+	if !marathonapi.IsAtGate(d) && slices.ContainsFunc(d.GetCurrentActions(), func(a *pb.Action) bool { return a.GetApp() == t.Id }) {
 		return "its update continues, because it doesn't wait until " + failed + " is ready."
 	}
 	return incomplete
@@ -368,7 +369,7 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	}
 	// The user may first follow the advice for another app, whose rollback can include this app. The advice therefore names a version.
 	// Without one, the second rollback would go back too far.
-	if d, _ := c.Deployment(ctx, t.DeploymentId); t.Repeated && len(c.Op.Parts) > 1 && len(d.AffectedApps) > 1 {
+	if t.Repeated && len(c.Op.Parts) > 1 && len(c.Deployment(ctx, t.DeploymentId).GetAffectedApps()) > 1 {
 		id = strings.TrimSpace(id + " " + version)
 	}
 	// Without a verdict, Marathon still protects the deployment.

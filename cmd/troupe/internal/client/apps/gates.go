@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/messages/calls"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -28,9 +29,9 @@ func explainNotCreated(ctx context.Context, client marathonapi.Client, id string
 		return nil, missing
 	}
 	for _, a := range slices.Backward(client.Aborts(ctx)) {
-		if strings.HasSuffix(missing.Error(), a.Reason) {
+		if strings.HasSuffix(missing.Error(), a.GetReason()) {
 			e := &explain.Explanation{About: "app", ID: id, Name: id, Summary: "It doesn't exist."}
-			e.Because("failed", "it was not created, because "+text.FirstLine(a.Reason), "Fix its definition and apply it again.").Task = a.TaskID
+			e.Because("failed", "it was not created, because "+text.FirstLine(a.GetReason()), "Fix its definition and apply it again.").Task = a.GetTaskId()
 			return e, nil
 		}
 	}
@@ -38,8 +39,8 @@ func explainNotCreated(ctx context.Context, client marathonapi.Client, id string
 }
 
 // gateOf returns an app of a deployment that waits at a gate, with the state of the gate; otherwise an empty app.
-func gateOf(ctx context.Context, client marathonapi.Client, d marathonapi.Deployment) (app marathonapi.App) {
-	if d.IsAtGate() && len(d.AffectedApps) > 0 {
+func gateOf(ctx context.Context, client marathonapi.Client, d *pb.Deployment) (app marathonapi.App) {
+	if marathonapi.IsAtGate(d) && len(d.AffectedApps) > 0 {
 		app, _ = client.App(ctx, d.AffectedApps[0], marathonapi.EmbedRollout)
 	}
 	return app
@@ -48,8 +49,8 @@ func gateOf(ctx context.Context, client marathonapi.Client, d marathonapi.Deploy
 // checkAborted returns an error if a deployment was aborted.
 func checkAborted(ctx context.Context, client marathonapi.Client, deployment string) error {
 	for _, a := range client.Aborts(ctx) {
-		if a.DeploymentID == deployment {
-			return cli.ForScripts(cli.NotRunning(errors.New("the deployment was aborted: " + cli.Printable(text.FirstLine(a.Reason)))))
+		if a.GetDeploymentId() == deployment {
+			return cli.ForScripts(cli.NotRunning(errors.New("the deployment was aborted: " + cli.Printable(text.FirstLine(a.GetReason())))))
 		}
 	}
 	return nil

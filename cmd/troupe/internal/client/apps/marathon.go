@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // Marathon is a client with the flags of the commands that change apps. Functions that don't need the flags take a
@@ -129,21 +130,21 @@ func awaitDeployment(ctx context.Context, client marathonapi.Client, begun begun
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(deployments, func(d marathonapi.Deployment) bool { return d.ID == begun.DeploymentID })
+		at := slices.IndexFunc(deployments, func(d *pb.Deployment) bool { return d.GetId() == begun.DeploymentID })
 		switch {
 		case at < 0 && gated:
 			return checkAborted(ctx, client, begun.DeploymentID)
 		case at < 0, gateOf(ctx, client, deployments[at]).Rollout.AwaitsPromotion():
 			return nil
 		}
-		if deployments[at].IsAtGate() {
+		if marathonapi.IsAtGate(deployments[at]) {
 			gated = true
 			if err := checkAborted(ctx, client, begun.DeploymentID); err != nil { // A halted deployment stays in the list.
 				return err
 			}
 		}
 		advice = cancelAdvice(deployments[at])
-		progress := fmt.Sprintf("waiting for the deployment, step %d of %d", deployments[at].CurrentStep, deployments[at].TotalSteps) +
+		progress := fmt.Sprintf("waiting for the deployment, step %d of %d", deployments[at].GetCurrentStep(), deployments[at].GetTotalSteps()) +
 			describeObstacles(ctx, client, deployments[at])
 		what.Store(&progress)
 		if !sleep.For(ctx, marathonapi.PollInterval) {
@@ -153,7 +154,7 @@ func awaitDeployment(ctx context.Context, client marathonapi.Client, begun begun
 }
 
 // describeObstacles returns a clause for each of the first apps of a deployment that has a blocking reason.
-func describeObstacles(ctx context.Context, client marathonapi.Client, d marathonapi.Deployment) (clauses string) {
+func describeObstacles(ctx context.Context, client marathonapi.Client, d *pb.Deployment) (clauses string) {
 	for _, id := range d.AffectedApps[:min(len(d.AffectedApps), maxDescribed)] {
 		if app, _ := client.App(ctx, id, marathonapi.EmbedDiagnosis); app.Obstacle() != nil { // A deleted app has none.
 			clauses += "; " + cli.Printable(id) + " is " + app.Status()
@@ -163,7 +164,7 @@ func describeObstacles(ctx context.Context, client marathonapi.Client, d maratho
 }
 
 // cancelAdvice returns advice on how to end a deployment.
-func cancelAdvice(d marathonapi.Deployment) string {
+func cancelAdvice(d *pb.Deployment) string {
 	if len(d.AffectedApps) == 0 {
 		return "use --force with another change to replace it"
 	}
@@ -174,12 +175,12 @@ func cancelAdvice(d marathonapi.Deployment) string {
 type LockedError struct {
 	error
 	ids         []string
-	deployments []marathonapi.Deployment // as far as they still exist
+	deployments []*pb.Deployment // as far as they still exist
 }
 
 // isOwn reports whether the deployment in progress affects only the app or pod to be changed.
 func (l *LockedError) isOwn() bool {
-	return len(l.deployments) == 1 && len(l.deployments[0].AffectedApps)+len(l.deployments[0].AffectedPods) == 1
+	return len(l.deployments) == 1 && len(l.deployments[0].Affected()) == 1
 }
 
 // explainConflict adds details to the error if a change was rejected because of another deployment: its ID, and what it
@@ -200,11 +201,11 @@ func explainLock(ctx context.Context, client marathonapi.Client, locked *LockedE
 	all, _ := client.Deployments(ctx) // Marathon's message is sufficient.
 	text := "another deployment is in progress"
 	for _, d := range all {
-		if !slices.Contains(locked.ids, d.ID) {
+		if !slices.Contains(locked.ids, d.GetId()) {
 			continue
 		}
 		locked.deployments = append(locked.deployments, d)
-		text += " (" + d.ID + ") for " + listOf(slices.Concat(d.AffectedApps, d.AffectedPods)) + describeObstacles(ctx, client, d)
+		text += " (" + d.GetId() + ") for " + listOf(d.Affected()) + describeObstacles(ctx, client, d)
 	}
 	if len(locked.deployments) == 0 {
 		return cli.ForScripts(cli.Refused(locked))

@@ -13,7 +13,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // moveInterval is the interval between checks of moves.
@@ -25,7 +28,7 @@ func DefineMoveTimeout(set *flags.Set) *time.Duration {
 }
 
 // AwaitMoves calls look until it reports the end. If only stuck moves remain or nothing changes, the error names them.
-func AwaitMoves(ctx context.Context, timeout time.Duration, look func() (open []marathonapi.Move, done bool, err error)) error {
+func AwaitMoves(ctx context.Context, timeout time.Duration, look func() (open []*pb.Move, done bool, err error)) error {
 	var status atomic.Pointer[string]
 	status.Store(new("looking for instances to move"))
 	defer cli.ShowActivity(func() string { return *status.Load() })()
@@ -37,12 +40,12 @@ func AwaitMoves(ctx context.Context, timeout time.Duration, look func() (open []
 		}
 		var tasks, lines []string
 		for _, one := range open {
-			tasks, lines = append(tasks, one.TaskID), append(lines, "  "+one.String())
+			tasks, lines = append(tasks, one.TaskId), append(lines, "  "+DescribeMove(one))
 		}
 		if !slices.Equal(tasks, last) {
 			last, since = tasks, time.Now()
 		}
-		switch waiting := slices.IndexFunc(open, func(one marathonapi.Move) bool { return !one.IsStuck() }); {
+		switch waiting := slices.IndexFunc(open, func(one *pb.Move) bool { return !marathonapi.IsStuck(one) }); {
 		case len(open) == 0:
 			status.Store(new("looking for instances to move"))
 		case waiting < 0:
@@ -50,12 +53,17 @@ func AwaitMoves(ctx context.Context, timeout time.Duration, look func() (open []
 		case timeout > 0 && time.Since(since) > timeout:
 			return cli.NotRunning(fmt.Errorf("no progress for %v; these tasks keep running:\n%s", timeout, strings.Join(lines, "\n")))
 		default:
-			status.Store(new(fmt.Sprintf("%d to move; %v", len(open), open[waiting])))
+			status.Store(new(fmt.Sprintf("%d to move; %s", len(open), DescribeMove(open[waiting]))))
 		}
 		if !sleep.For(ctx, moveInterval) {
 			return fmt.Errorf("the moves continue; repeat the command to wait for them: %w", context.Cause(ctx))
 		}
 	}
+}
+
+// DescribeMove returns the app, the host and the reason of a move.
+func DescribeMove(m *pb.Move) string {
+	return cli.Printable(fmt.Sprintf("%s on %s: %s", m.AppId, target.Host(m.Host), text.FirstLine(m.Reason)))
 }
 
 // CheckMoves returns an error unless Marathon can move instances. Other versions would kill them instead.
@@ -71,7 +79,7 @@ func NoteLostAddresses(ctx context.Context, out io.Writer, m Marathons, agents [
 	defer cancel()
 	client := m.Client()
 	if found, err := client.Moves(ctx, agents); err == nil && len(agents) > 0 {
-		client.NoteLostAddresses(ctx, out, slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return one.State != "movable" && one.State != "moving" }))
+		client.NoteLostAddresses(ctx, out, slices.DeleteFunc(found.Moves, func(m *pb.Move) bool { return m.State != "movable" && m.State != "moving" }))
 	}
 }
 
@@ -79,10 +87,10 @@ func NoteLostAddresses(ctx context.Context, out io.Writer, m Marathons, agents [
 // check is called before instances are marked.
 func MoveFrom(ctx context.Context, m Marathons, agents []string, timeout time.Duration, check func() error) error {
 	client := m.Client()
-	return AwaitMoves(ctx, timeout, func() (open []marathonapi.Move, done bool, err error) {
+	return AwaitMoves(ctx, timeout, func() (open []*pb.Move, done bool, err error) {
 		found, err := client.Moves(ctx, agents)
 		// An instance may also have been launched just before its agent was deactivated.
-		if err == nil && slices.ContainsFunc(found.Moves, func(one marathonapi.Move) bool { return one.State == "movable" }) {
+		if err == nil && slices.ContainsFunc(found.Moves, func(one *pb.Move) bool { return one.State == "movable" }) {
 			if err = check(); err == nil {
 				err = client.MoveFrom(ctx, agents)
 			}
@@ -90,7 +98,7 @@ func MoveFrom(ctx context.Context, m Marathons, agents []string, timeout time.Du
 				found, err = client.Moves(ctx, agents)
 			}
 		}
-		open = slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return one.State == "last" })
+		open = slices.DeleteFunc(found.Moves, func(one *pb.Move) bool { return one.State == "last" })
 		return open, len(open) == 0, err
 	})
 }

@@ -4,7 +4,6 @@ package apps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,12 +13,12 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -104,13 +103,9 @@ func (r Request) changedApps() (ids []string) {
 
 // call sends a request whose response is the operation.
 func (c *Change) call(ctx context.Context, method, path string, body any) error {
-	var text json.RawMessage
-	if err := c.Call(ctx, method, path, body, &text); err != nil {
-		return err
-	}
 	op := &pb.Operation{}
-	if err := DecodeMessage(text, op); err != nil {
-		return fmt.Errorf("unexpected response of %s to /v2/operations: %w", c.Name(), err)
+	if err := c.Call(ctx, method, path, body, op); err != nil {
+		return err
 	}
 	c.Op = op
 	return nil
@@ -118,7 +113,7 @@ func (c *Change) call(ctx context.Context, method, path string, body any) error 
 
 // DecodeMessage decodes a part of a response. It ignores unknown fields.
 func DecodeMessage(text []byte, into proto.Message) error {
-	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, into)
+	return builtin.Decode(text, into)
 }
 
 func (c *Change) path() string { return "/v2/operations/" + url.PathEscape(c.Op.Id) }

@@ -138,7 +138,7 @@ func (d Declared) plan(ctx context.Context, definitions []map[string]any, force 
 			PlannedService
 			plannedGates
 		}
-		Unlisted []json.RawMessage
+		Unlisted []*pb.UnlistedApp
 	}
 	_, err = builtin.AfterStart(ctx, func(ctx context.Context) (any, error) {
 		return nil, d.Call(ctx, "POST", "/v2/plan?"+query.Encode(), plain(definitions), &answer)
@@ -151,13 +151,7 @@ func (d Declared) plan(ctx context.Context, definitions []map[string]any, force 
 	if len(answer.Changes) != len(definitions) {
 		return plan, fmt.Errorf("unexpected response of %s to /v2/plan", d.Name())
 	}
-	plan.Unlisted = make([]*pb.UnlistedApp, len(answer.Unlisted))
-	for i, text := range answer.Unlisted {
-		plan.Unlisted[i] = &pb.UnlistedApp{}
-		if err := DecodeMessage(text, plan.Unlisted[i]); err != nil {
-			return GroupPlan{}, fmt.Errorf("unexpected response of %s to /v2/plan: %w", d.Name(), err)
-		}
-	}
+	plan.Unlisted = answer.Unlisted
 	for _, change := range answer.Changes {
 		maps.DeleteFunc(change.Before, isShownOnly)
 		maps.DeleteFunc(change.After, isShownOnly)

@@ -17,8 +17,8 @@ import (
 
 // site is a domain with its app.
 type site struct {
-	marathonapi.Domain
-	app string
+	*pb.DomainStatus
+	app, title string
 }
 
 // unroutedError means that no app gets the requests for a URL.
@@ -71,15 +71,15 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 			if len(d.Routes) == 0 { // The app gets none of its requests.
 				continue
 			}
-			one := &site{d, a.ID}
+			one := &site{d, a.ID, marathonapi.Title(d)}
 			router.Add(d.Name, d.Routes[0].Path, one)
 			sites[d.Name] = append(sites[d.Name], one)
 		}
 	}
 	match := router.Find(host, path)
-	if at := slices.IndexFunc(sites[match.Name], func(one *site) bool { return one.Has("not_in_haproxy") }); at >= 0 {
+	if at := slices.IndexFunc(sites[match.Name], func(one *site) bool { return marathonapi.HasProblem(one.DomainStatus, "not_in_haproxy") }); at >= 0 {
 		differing := sites[match.Name][at]
-		return cmp.Or(match.Site, differing).app, "The URL may reach another app or none, because HAProxy doesn't follow the route " + differing.Title() + " of " + differing.app + "."
+		return cmp.Or(match.Site, differing).app, "The URL may reach another app or none, because HAProxy doesn't follow the route " + differing.title + " of " + differing.app + "."
 	}
 	switch to := match.Site; {
 	case match.Name == "":
@@ -87,8 +87,8 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 	case sites[match.Name][0].Directory != "" && pb.ChallengeToken(path) != "":
 		return sites[match.Name][0].app, "The URL is an ACME challenge, which the load balancer answers itself."
 	case to != nil && to.Routes[0].Redirect != "":
-		domain, path := (&pb.Domain{Redirect: to.Routes[0].Redirect}).RedirectOf(cmp.Or(path, "/"))
-		return to.app, "The URL takes the route " + to.Title() + ", which redirects to " + domain + path + "."
+		domain, path := to.Routes[0].RedirectOf(cmp.Or(path, "/"))
+		return to.app, "The URL takes the route " + to.title + ", which redirects to " + domain + path + "."
 	case match.Ambiguous:
 		return "", "the URL gets status 400, because its path contains .. and " + match.Name + " has routes by path"
 	case to != nil:
@@ -96,7 +96,7 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 	}
 	var titles []string
 	for _, one := range sites[match.Name] {
-		titles = append(titles, one.Title())
+		titles = append(titles, one.title)
 	}
 	if path == "" {
 		return sites[match.Name][0].app, "The domain has only the routes " + strings.Join(titles, ", ") + "."
@@ -105,12 +105,12 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 }
 
 func describeMatch(match pb.Match[*site], path string) string {
-	text := "The URL takes the route " + match.Site.Title()
+	text := "The URL takes the route " + match.Site.title
 	if len(match.Site.Routes) > 1 {
 		text += ", and reaches only the versions whose protection it passes."
 	}
 	for _, r := range match.Site.Routes {
-		received := (&pb.Domain{Path: r.Path, StripPath: r.StripPath}).ForwardedPath(path)
+		received := r.ForwardedPath(path)
 		if len(match.Site.Routes) == 1 {
 			text += ", and the app receives the path " + received + "." + DescribeProtection(r)
 		} else {
@@ -120,7 +120,7 @@ func describeMatch(match pb.Match[*site], path string) string {
 	for _, guard := range match.Guards {
 		for _, r := range guard.Routes {
 			if protection := DescribeProtection(r); protection != "" {
-				text += " The path is also a spelling of " + guard.Title() + "." + protection
+				text += " The path is also a spelling of " + guard.title + "." + protection
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func describeMatch(match pb.Match[*site], path string) string {
 }
 
 // DescribeProtection returns the sentences about the password and the allowed addresses of a route.
-func DescribeProtection(r marathonapi.Route) (text string) {
+func DescribeProtection(r *pb.Domain) (text string) {
 	if r.Denied {
 		return " It gets status 403."
 	}

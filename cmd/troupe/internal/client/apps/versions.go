@@ -50,7 +50,7 @@ func ReadVersions(ctx context.Context, client marathonapi.Client, id string) (Ve
 	for i, definition := range found.Definitions {
 		typed := &pb.App{}
 		text, _ := json.Marshal(definition) // It was decoded from JSON.
-		if err := DecodeMessage(text, typed); err != nil {
+		if err := builtin.Decode(text, typed); err != nil {
 			return found, fmt.Errorf("unexpected version of %s: %w", id, err)
 		}
 		typed.Version, found.History.Versions = &found.Versions[i], append(found.History.Versions, typed)
@@ -78,11 +78,6 @@ func (v Versions) ChangesTo(version string, keepsSize bool) string {
 		return ""
 	}
 	return ", which changes " + strings.Join(paths, ", ")
-}
-
-// IsStopped reports whether the ith version runs nothing.
-func (v Versions) IsStopped(i int) bool {
-	return i < len(v.Definitions) && IsStopped(v.Definitions[i])
 }
 
 // IsStopped reports whether the definition of an app has 0 instances, and runs nothing until it is scaled.
@@ -117,7 +112,7 @@ func (v Versions) Described(deploying bool) []ShownVersion {
 			all[i].Result = "failed"
 		case i == 0 && deploying:
 			all[i].Result = "deploying"
-		case v.IsStopped(i):
+		case v.History.IsStopped(i):
 			all[i].Stopped = true
 		}
 		if i+1 < len(v.Definitions) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // The cluster can't see what lies between it and its visitors, such as DNS, a provider's firewall or a CDN. `troupe why` therefore
@@ -34,27 +35,27 @@ type visit struct {
 }
 
 // explainDomains adds the problems that Marathon knows, and requests the URLs without any.
-func explainDomains(ctx context.Context, e *explain.Explanation, all []marathonapi.Domain) {
+func explainDomains(ctx context.Context, e *explain.Explanation, all []*pb.DomainStatus) {
 	visits := make([]visit, len(all))
 	var requests sync.WaitGroup
 	for n, d := range all {
 		if len(d.Problems) == 0 && !strings.HasPrefix(d.Name, "*") {
-			requests.Go(func() { visits[n] = visitURL(context.WithoutCancel(ctx), d.URL, all) }) // ctx has the timeout for Marathon.
+			requests.Go(func() { visits[n] = visitURL(context.WithoutCancel(ctx), d.Url, all) }) // ctx has the timeout for Marathon.
 		}
 	}
 	requests.Wait()
 	var working []string
 	for n, d := range all {
 		for _, problem := range d.Problems {
-			e.Because(problem.Cause, "domain "+d.Title()+": "+problem.Text, problem.Advice)
+			e.Because(problem.Cause, "domain "+marathonapi.Title(d)+": "+problem.Text, problem.Advice)
 		}
 		switch v := visits[n]; {
 		case v.advice != "":
-			e.Because("visit_failed", "a request from this computer to "+d.URL+" has failed: "+v.outcome, v.advice)
+			e.Because("visit_failed", "a request from this computer to "+d.Url+" has failed: "+v.outcome, v.advice)
 		case v.outcome != "":
-			working = append(working, d.URL+" ("+v.outcome+" from this computer)")
+			working = append(working, d.Url+" ("+v.outcome+" from this computer)")
 		case len(d.Problems) == 0:
-			working = append(working, d.URL)
+			working = append(working, d.Url)
 		}
 	}
 	if len(working) > 0 {
@@ -64,13 +65,13 @@ func explainDomains(ctx context.Context, e *explain.Explanation, all []marathona
 
 // visitURL requests a URL without credentials. It follows redirects only among the app's domains, because their target is chosen by
 // the app and not by the user.
-func visitURL(ctx context.Context, address string, domains []marathonapi.Domain) visit {
+func visitURL(ctx context.Context, address string, domains []*pb.DomainStatus) visit {
 	cookies, _ := cookiejar.New(nil) // It never fails.
 	client := &http.Client{
 		Timeout: visitTimeout, Jar: cookies,
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialAsBrowser, DisableKeepAlives: true},
 		CheckRedirect: func(next *http.Request, earlier []*http.Request) error {
-			if !slices.ContainsFunc(domains, func(d marathonapi.Domain) bool { return strings.EqualFold(d.Name, next.URL.Hostname()) }) {
+			if !slices.ContainsFunc(domains, func(d *pb.DomainStatus) bool { return strings.EqualFold(d.Name, next.URL.Hostname()) }) {
 				return http.ErrUseLastResponse
 			}
 			if len(earlier) >= maxRedirects {

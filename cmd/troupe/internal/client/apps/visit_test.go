@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/explain"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 func TestWhyRequestsTheURL(t *testing.T) {
@@ -32,7 +32,7 @@ func TestWhyRequestsTheURL(t *testing.T) {
 		{"https://127.0.0.1:1", "provider's firewall", false},
 	} {
 		e := &explain.Explanation{}
-		explainDomains(t.Context(), e, []marathonapi.Domain{{Name: "shop.localhost", URL: strings.Replace(c.url, "127.0.0.1", "shop.localhost", 1)}})
+		explainDomains(t.Context(), e, []*pb.DomainStatus{{Name: "shop.localhost", Url: strings.Replace(c.url, "127.0.0.1", "shop.localhost", 1)}})
 		got := e.Summary
 		for _, reason := range e.Reasons {
 			got += reason.Text + ". " + reason.Advice

@@ -21,7 +21,7 @@ import (
 // MarathonClient calls Marathon's API. A refusal is a *Refusal; cli.IsNotFound recognizes those with the status 404.
 type MarathonClient struct{ cli.Service }
 
-// Call sends JSON, and decodes the response into result unless that is nil. Responses to changes can be empty.
+// Call sends JSON, and passes the response to Decode unless result is nil. Responses to changes can be empty.
 func (c MarathonClient) Call(ctx context.Context, method, path string, body, result any) error {
 	answer, err := c.Send(ctx, method, path, body)
 	if refused, is := errors.AsType[*cli.ServiceError](err); is {
@@ -30,7 +30,7 @@ func (c MarathonClient) Call(ctx context.Context, method, path string, body, res
 	if err != nil || result == nil || len(answer) == 0 && method != http.MethodGet {
 		return err
 	}
-	if err := json.Unmarshal(answer, result); err != nil {
+	if err := Decode(answer, result); err != nil {
 		return fmt.Errorf("%s is not a Marathon API: %w", c.Name()+path, err)
 	}
 	return nil

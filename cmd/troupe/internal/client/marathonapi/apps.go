@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // App is an app with its state.
@@ -24,13 +25,13 @@ type App struct {
 	Tasks                                     []Task
 	TasksRunning, TasksHealthy, TasksFinished int
 	Deployments                               []struct{ ID string }
-	LastTaskFailure                           TaskFailure
+	LastTaskFailure                           *pb.TaskFailure
 
 	// The following fields need an Embed.
 	Images        []string // NAME@DIGEST; nil if Marathon doesn't record them
-	Scaling       []ScalingNote
-	Names         Names
-	Domains       []Domain
+	Scaling       []*pb.ScalingNote
+	Names         *pb.ServiceNames
+	Domains       []*pb.DomainStatus
 	Rollout       Rollout
 	UnusedVolumes []string
 	State         string
@@ -43,7 +44,7 @@ type App struct {
 func (a *App) UnmarshalJSON(text []byte) error {
 	type fields App // without this method
 	a.text = bytes.Clone(text)
-	return json.Unmarshal(text, (*fields)(a))
+	return builtin.Decode(text, (*fields)(a))
 }
 
 // MarshalJSON returns the JSON that Marathon has sent, which also has the fields that App lacks.
@@ -63,29 +64,12 @@ type Task struct {
 	MemberName                               string
 	Primary                                  *bool // nil unless it has the check for the primary
 	Canary, Leaving                          bool
-	LocalVolumes                             []LocalVolume
+	LocalVolumes                             []*pb.LocalVolume
 	HealthCheckResults                       []struct{ Alive bool }
 }
 
 // IsPrimary reports whether the name of an app with members leads to this task.
 func (t Task) IsPrimary() bool { return t.Primary != nil && *t.Primary }
-
-// LocalVolume is a persistent volume without a name, which belongs to one instance.
-type LocalVolume struct{ ContainerPath, PersistenceID string }
-
-// TaskFailure describes the last task of an app that has ended by itself.
-type TaskFailure struct {
-	Host, Message, State, TaskID, Timestamp, Version string
-}
-
-// ScalingNote is Marathon's explanation of everyAgent, autoscale or priority.
-type ScalingNote struct{ Text string }
-
-// Names describes how clients on the network "troupe" reach an app.
-type Names struct {
-	Address       string
-	Names, Groups []string
-}
 
 // Embed requests further fields of an App.
 type Embed string
@@ -163,7 +147,7 @@ type Pod struct {
 	Spec      struct{ Scaling struct{ Instances int } }
 	Instances []struct {
 		Status, AgentHostname string
-		LocalVolumes          []LocalVolume
+		LocalVolumes          []*pb.LocalVolume
 	}
 	Diagnosis Diagnosis // with EmbedDiagnosis
 }

@@ -3,6 +3,7 @@ package marathonapi
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -35,6 +36,29 @@ func TestSpecOfSkipsInvalidFields(t *testing.T) {
 		}
 		if got := SpecOf(definition).Tags(); !slices.Equal(got, want) {
 			t.Errorf("%s has the tags %q, want %q", text, got, want)
+		}
+	}
+}
+
+// BenchmarkList decodes the response for `troupe app list` in a large cluster.
+func BenchmarkList(b *testing.B) {
+	const app = `{"backoffFactor":1.15,"backoffSeconds":1,"constraints":[["@hostname","UNIQUE"]],"container":{"type":"DOCKER",
+		"docker":{"image":"shop/web:7","forcePullImage":false,"privileged":false},
+		"portMappings":[{"containerPort":80,"hostPort":0,"servicePort":10001,"protocol":"tcp","labels":{}}]},"cpus":0.1,"disk":0,
+		"env":{"A":"1","COLOR":"green","DATABASE_URL":"postgres://db/shop","KEY":{"secret":"key"}},"executor":"","gpus":0,
+		"healthChecks":[{"protocol":"MESOS_HTTP","path":"/","portIndex":0,"gracePeriodSeconds":300,"intervalSeconds":60,"timeoutSeconds":20}],
+		"id":"/shop/web","instances":2,"killSelection":"YOUNGEST_FIRST","labels":{"TROUPE_DOMAIN":"shop.example.com"},"mem":128,
+		"maxLaunchDelaySeconds":300,"networks":[{"mode":"container/bridge"}],"requirePorts":false,"role":"*",
+		"secrets":{"key":{"source":"shop/key"}},"unreachableStrategy":{"expungeAfterSeconds":0,"inactiveAfterSeconds":0},
+		"upgradeStrategy":{"minimumHealthCapacity":1,"maximumOverCapacity":1},"version":"2027-01-01T00:00:00.000Z",
+		"versionInfo":{"lastScalingAt":"2027-01-01T00:00:00.000Z","lastConfigChangeAt":"2027-01-01T00:00:00.000Z"},"deployments":[],
+		"diagnosis":{"id":"/shop/web","reasons":[],"summary":"2 of 2 instances are running."},"state":"running",
+		"tasksHealthy":2,"tasksRunning":2,"tasksStaged":0,"tasksUnhealthy":0}`
+	list := []byte("[" + strings.Repeat(app+",", 4999) + app + "]")
+	for b.Loop() {
+		var apps []App
+		if err := json.Unmarshal(list, &apps); err != nil {
+			b.Fatal(err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // PublicPorts returns the fixed host ports of an app that clients outside the cluster can reach.
@@ -28,16 +29,16 @@ func (s Spec) PublicPorts() (ports []int) {
 }
 
 // NoteLostAddresses prints a note for each public port whose address changes because its instance moves to another host.
-func (c Client) NoteLostAddresses(ctx context.Context, out io.Writer, moves []Move) {
+func (c Client) NoteLostAddresses(ctx context.Context, out io.Writer, moves []*pb.Move) {
 	ports := map[string][]int{} // by app
 	for _, move := range moves {
-		if _, known := ports[move.AppID]; !known {
-			app, _ := c.App(ctx, move.AppID) // Pods have no such entry.
-			ports[move.AppID] = app.PublicPorts()
+		if _, known := ports[move.AppId]; !known {
+			app, _ := c.App(ctx, move.AppId) // Pods have no such entry.
+			ports[move.AppId] = app.PublicPorts()
 		}
-		for _, port := range ports[move.AppID] {
+		for _, port := range ports[move.AppId] {
 			fmt.Fprintf(out, "note: %s leaves the address %s; its clients need the new one from `troupe app show %[1]s`\n",
-				cli.Printable(move.AppID), cli.Printable(net.JoinHostPort(move.Host, strconv.Itoa(port))))
+				cli.Printable(move.AppId), cli.Printable(net.JoinHostPort(move.Host, strconv.Itoa(port))))
 		}
 	}
 }

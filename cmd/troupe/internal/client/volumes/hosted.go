@@ -77,7 +77,8 @@ func ByAgent(ctx context.Context, m apps.Marathons, leader cli.Endpoint) (map[st
 	tasks, err := marathon.Tasks(ctx)
 	for _, task := range tasks {
 		for _, v := range task.LocalVolumes {
-			volumes[task.SlaveID] = append(volumes[task.SlaveID], Hosted{Name: v.ContainerPath + " of " + task.AppID, PersistenceID: v.PersistenceID})
+			own := Hosted{Name: v.GetContainerPath() + " of " + task.AppID, PersistenceID: v.GetPersistenceId()}
+			volumes[task.SlaveID] = append(volumes[task.SlaveID], own)
 		}
 	}
 	return volumes, err

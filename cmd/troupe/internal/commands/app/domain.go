@@ -79,9 +79,9 @@ func (f domainFlags) apply(app map[string]any) {
 	}
 }
 
-func printDomains(out io.Writer, all ...marathonapi.Domain) {
+func printDomains(out io.Writer, all ...*pb.DomainStatus) {
 	for _, d := range all {
-		line := "domain: " + d.URL
+		line := "domain: " + d.Url
 		if day, _, has := strings.Cut(d.Expires, "T"); has {
 			line += " (certificate valid until " + day + ")"
 		}
@@ -109,11 +109,11 @@ func reportDomains(command *cobra.Command, f apps.Rollouts, id string) error {
 	}
 	if app.Labels[pb.DomainLabel] == "" {
 		for _, d := range app.Domains {
-			fmt.Fprintln(warnings, cli.Printable("warning: the former instances serve "+d.URL+" until they stop"))
+			fmt.Fprintln(warnings, cli.Printable("warning: the former instances serve "+d.Url+" until they stop"))
 		}
 		return nil
 	}
-	if at := slices.IndexFunc(app.Domains, func(d marathonapi.Domain) bool { return d.Directory != "" }); at >= 0 && command.Flags().Changed("domain") {
+	if at := slices.IndexFunc(app.Domains, func(d *pb.DomainStatus) bool { return d.Directory != "" }); at >= 0 && command.Flags().Changed("domain") {
 		fmt.Fprintf(warnings, "Certificates are ordered from %s, whose terms of service you accept with --domain.\n", cli.Printable(app.Domains[at].Directory))
 	}
 	if ports := undeclaredPorts(app); len(ports) > 0 && command.Flags().Changed("domain") {
@@ -127,7 +127,7 @@ func reportDomains(command *cobra.Command, f apps.Rollouts, id string) error {
 	}
 	for _, d := range app.Domains {
 		if !*f.Quiet {
-			fmt.Fprintln(command.OutOrStdout(), cli.Printable(d.URL))
+			fmt.Fprintln(command.OutOrStdout(), cli.Printable(d.Url))
 		}
 		for _, problem := range d.Problems {
 			if !*f.Detach || problem.Cause == "no_balancer" || problem.Cause == "not_in_haproxy" { // Otherwise, the instances haven't started yet.
@@ -154,7 +154,7 @@ func undeclaredPorts(a marathonapi.App) (numbers []int) {
 }
 
 // describeRules returns what the built-in balancer does in addition to passing requests on.
-func describeRules(r marathonapi.Route) string {
+func describeRules(r *pb.Domain) string {
 	switch {
 	case r.Denied: // A problem of the domain explains it, unless HAProxy serves it.
 		return ""

@@ -20,11 +20,11 @@ import (
 // printRollout prints the verdict and the last abort of an app, and its runs, canaries and leaving instances.
 func printRollout(out io.Writer, a apps.ShownApp) {
 	if abort := a.Rollout.Abort; abort != nil {
-		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.Timestamp, cli.Printable(text.FirstLine(abort.Reason)))
+		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.GetTimestamp(), cli.Printable(text.FirstLine(abort.GetReason())))
 	}
 	for _, release := range a.Rollout.Releases {
-		if release.TaskID != "" {
-			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskID), cli.Printable(target.Host(release.Host)))
+		if release.TaskId != "" {
+			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskId), cli.Printable(target.Host(release.Host)))
 		}
 	}
 	for _, line := range a.OneOffs {
@@ -50,11 +50,11 @@ func oneOffs(ctx context.Context, client marathonapi.Client, id string) (lines [
 	runs, _ := client.Runs(ctx, id)
 	for _, run := range runs {
 		switch {
-		case run.DeploymentID != "" || run.EndedAt != "":
-		case run.TaskID == "":
-			lines = append(lines, "one-off command: "+run.ID+" is waiting: "+run.Message)
+		case run.DeploymentId != "" || run.EndedAt != "":
+		case run.TaskId == "":
+			lines = append(lines, "one-off command: "+run.Id+" is waiting: "+run.Message)
 		default:
-			lines = append(lines, "one-off command: "+run.TaskID+" on "+target.Host(run.Host))
+			lines = append(lines, "one-off command: "+run.TaskId+" on "+target.Host(run.Host))
 		}
 	}
 	return lines

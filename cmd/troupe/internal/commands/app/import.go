@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // NewImportCommand returns the command `troupe marathon import`.
@@ -160,7 +161,7 @@ func putDefinition(ctx context.Context, client marathonapi.Client, s *apps.Defin
 	}
 	for {
 		deployments, err := client.Deployments(ctx)
-		if err != nil || !slices.ContainsFunc(deployments, func(d marathonapi.Deployment) bool { return d.Affects(s.ID) }) {
+		if err != nil || !slices.ContainsFunc(deployments, func(d *pb.Deployment) bool { return slices.Contains(d.Affected(), s.ID) }) {
 			return err
 		}
 		if !sleep.For(ctx, marathonapi.PollInterval) {

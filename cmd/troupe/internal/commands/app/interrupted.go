@@ -2,6 +2,7 @@ package app
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -44,7 +45,7 @@ func watchReversals(command *cobra.Command, p apps.Marathon, id string) (warn fu
 	var others []marathonapi.App
 	for _, d := range deployments {
 		for _, other := range d.AffectedApps {
-			if other == id || !d.Affects(id) {
+			if other == id || !slices.Contains(d.AffectedApps, id) {
 				continue
 			}
 			if app, err := p.App(ctx, other); err == nil {

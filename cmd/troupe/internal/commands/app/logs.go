@@ -106,8 +106,8 @@ func (l instanceLogs) find(ctx context.Context) (apps []marathonapi.App, sources
 				sources = append(sources, logSource{app: app.ID, task: task.ID, label: l.labelOf(app, task.ID)})
 			}
 		}
-		if last := app.LastTaskFailure; len(sources)-first < app.Instances && last.TaskID != "" {
-			sources = append(sources, logSource{app.ID, last.TaskID, l.labelOf(app, last.TaskID), last.Message})
+		if last := app.LastTaskFailure; len(sources)-first < app.Instances && last.GetTaskId() != "" {
+			sources = append(sources, logSource{app.ID, last.GetTaskId(), l.labelOf(app, last.GetTaskId()), last.GetMessage()})
 		}
 	}
 	return apps, sources, nil
@@ -138,7 +138,7 @@ func (l instanceLogs) print(ctx context.Context) error {
 	var absent error // the hosts that may have the output of an app that waits
 	printed := len(sources) > 0
 	for _, app := range found {
-		if len(app.Tasks) == 0 && (app.Instances == 0 || app.LastTaskFailure.TaskID == "") {
+		if len(app.Tasks) == 0 && (app.Instances == 0 || app.LastTaskFailure.GetTaskId() == "") {
 			exist, err := l.options.PrintLast(ctx, l.leader, app.ID, l.isGroup, l.logs.Print)
 			if printed = printed || exist; exist || app.Instances == 0 {
 				unread = errors.Join(unread, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -36,7 +37,7 @@ and has room. The upgradeStrategy of each app applies; by default, a replacement
 }
 
 func rebalance(ctx context.Context, client marathonapi.Client, out, notes io.Writer, id string, timeout time.Duration) error {
-	var found marathonapi.Moves
+	var found *pb.MovesFound
 	if _, err := client.Moves(ctx, nil); err != nil {
 		return err
 	}
@@ -45,20 +46,20 @@ func rebalance(ctx context.Context, client marathonapi.Client, out, notes io.Wri
 		return err
 	}
 	for _, skipped := range begun.Moves {
-		if skipped.AppID == id {
+		if skipped.AppId == id {
 			return cli.Refused(fmt.Errorf("can't rebalance %s: %s", id, skipped.Reason))
 		}
-		fmt.Fprintf(out, "%s: skipped, because %s\n", cli.Printable(skipped.AppID), skipped.Reason)
+		fmt.Fprintf(out, "%s: skipped, because %s\n", cli.Printable(skipped.AppId), skipped.Reason)
 	}
 	ours := func(app string) bool { return slices.Contains(begun.Rebalancing, app) }
 	noted := map[string]bool{} // by task
-	err = apps.AwaitMoves(ctx, timeout, func() (open []marathonapi.Move, done bool, err error) {
+	err = apps.AwaitMoves(ctx, timeout, func() (open []*pb.Move, done bool, err error) {
 		found, err = client.Moves(ctx, nil)
-		open = slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return !ours(one.AppID) })
+		open = slices.DeleteFunc(found.Moves, func(one *pb.Move) bool { return !ours(one.AppId) })
 		for _, one := range open {
-			if !noted[one.TaskID] {
-				noted[one.TaskID] = true
-				client.NoteLostAddresses(ctx, notes, []marathonapi.Move{one})
+			if !noted[one.TaskId] {
+				noted[one.TaskId] = true
+				client.NoteLostAddresses(ctx, notes, []*pb.Move{one})
 			}
 		}
 		return open, len(open) == 0 && !slices.ContainsFunc(found.Rebalancing, ours), err

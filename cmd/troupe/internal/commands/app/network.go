@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -94,13 +94,13 @@ func defaultNetwork(command *cobra.Command, marathon apps.Marathon) []any {
 	return bridgeNetwork()
 }
 
-func printNames(out io.Writer, n marathonapi.Names) {
-	if len(n.Names) == 0 {
+func printNames(out io.Writer, n *pb.ServiceNames) {
+	if len(n.GetNames()) == 0 {
 		return
 	}
-	line := "names: " + strings.Join(n.Names, ", ")
-	if n.Address != "" {
-		line += " (" + n.Address + ")"
+	line := "names: " + strings.Join(n.GetNames(), ", ")
+	if n.GetAddress() != "" {
+		line += " (" + n.GetAddress() + ")"
 	}
-	fmt.Fprintln(out, cli.Printable(line+", for apps in "+strings.Join(n.Groups, ", ")))
+	fmt.Fprintln(out, cli.Printable(line+", for apps in "+strings.Join(n.GetGroups(), ", ")))
 }

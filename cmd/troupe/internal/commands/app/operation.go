@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/url"
 	"os"
@@ -28,9 +27,8 @@ func activeProfiles() []string { return cli.SplitList(os.Getenv("COMPOSE_PROFILE
 
 // cancelOperations cancels the operations in progress that contain an app. It reports whether there were any.
 func cancelOperations(ctx context.Context, client marathonapi.Client, id string) (canceled bool, err error) {
-	var text json.RawMessage
 	found := &pb.OperationsFound{}
-	if err := client.Get(ctx, "/v2/operations", &text); err != nil || apps.DecodeMessage(text, found) != nil {
+	if client.Get(ctx, "/v2/operations", found) != nil {
 		return false, nil // The original Marathon has none.
 	}
 	for _, op := range found.Operations {

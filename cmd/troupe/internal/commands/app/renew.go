@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -66,29 +67,30 @@ after a failed order. Authorities limit the number of certificates for a domain;
 }
 
 // awaitRenewals returns the state of the same domains when their orders have ended, or after the timeout.
-func awaitRenewals(ctx context.Context, client marathonapi.Client, id string, former []marathonapi.Domain, timeout time.Duration) ([]marathonapi.Domain, error) {
+func awaitRenewals(ctx context.Context, client marathonapi.Client, id string, former []*pb.DomainStatus,
+	timeout time.Duration) ([]*pb.DomainStatus, error) {
 	defer cli.ShowActivity(func() string { return "waiting for certificates" })()
 	for began := time.Now(); sleep.For(ctx, marathonapi.PollInterval); {
 		app, err := client.App(ctx, id, marathonapi.EmbedDomains)
 		if err != nil {
 			return nil, err
 		}
-		current := make([]marathonapi.Domain, len(former))
+		current := make([]*pb.DomainStatus, len(former))
 		for i, d := range former {
-			current[i] = marathonapi.Domain{Name: d.Name, RenewalError: "the app no longer has this domain"}
-			if at := slices.IndexFunc(app.Domains, func(one marathonapi.Domain) bool { return one.Name == d.Name }); at >= 0 {
+			current[i] = &pb.DomainStatus{Name: d.Name, RenewalError: "the app no longer has this domain"}
+			if at := slices.IndexFunc(app.Domains, func(one *pb.DomainStatus) bool { return one.Name == d.Name }); at >= 0 {
 				current[i] = app.Domains[at]
 			}
 		}
-		if !slices.ContainsFunc(current, marathonapi.Domain.IsPending) || timeout > 0 && time.Since(began) >= timeout {
+		if !slices.ContainsFunc(current, marathonapi.IsPending) || timeout > 0 && time.Since(began) >= timeout {
 			return current, nil
 		}
 	}
 	return nil, context.Cause(ctx)
 }
 
-func whyNotRenewed(d marathonapi.Domain) string {
-	if d.RenewalError == "" && d.IsPending() {
+func whyNotRenewed(d *pb.DomainStatus) string {
+	if d.RenewalError == "" && marathonapi.IsPending(d) {
 		return "the order hasn't ended within the timeout, and continues; see `troupe why " + d.Name + "`"
 	}
 	return cmp.Or(d.RenewalError, "the order was interrupted, because Marathon or the load balancers have restarted; try again")

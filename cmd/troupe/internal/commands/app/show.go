@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -48,10 +49,11 @@ func printApp(out io.Writer, a apps.ShownApp) error {
 	printNames(out, a.Names)
 	printScaling(out, a.Scaling)
 	printDomains(out, a.Domains...)
-	if failure := a.LastTaskFailure; failure.State == "TASK_FINISHED" && a.TasksFinished > 0 {
-		fmt.Fprintf(out, "finished at %s on %s\n", failure.Timestamp, cli.Printable(target.Host(failure.Host)))
-	} else if failure.State != "" {
-		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(target.Host(failure.Host)), failure.State, cli.Printable(text.FirstLine(failure.Message)))
+	if failure := a.LastTaskFailure; failure.GetState() == "TASK_FINISHED" && a.TasksFinished > 0 {
+		fmt.Fprintf(out, "finished at %s on %s\n", failure.GetTimestamp(), cli.Printable(target.Host(failure.GetHost())))
+	} else if failure.GetState() != "" {
+		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.GetTimestamp(), cli.Printable(target.Host(failure.GetHost())),
+			failure.GetState(), cli.Printable(text.FirstLine(failure.GetMessage())))
 	}
 	printHosts(out, a)
 	printRollout(out, a)
@@ -87,8 +89,8 @@ func printHosts(out io.Writer, a apps.ShownApp) {
 	}
 }
 
-func printScaling(out io.Writer, notes []marathonapi.ScalingNote) {
+func printScaling(out io.Writer, notes []*pb.ScalingNote) {
 	for _, note := range notes {
-		fmt.Fprintln(out, cli.Printable(note.Text))
+		fmt.Fprintln(out, cli.Printable(note.GetText()))
 	}
 }

@@ -129,7 +129,7 @@ func rollBack(command *cobra.Command, f apps.Rollouts, id, version string, last 
 		if found, err = apps.ReadVersions(ctx, f.API, id); err != nil {
 			return err
 		}
-		if version = found.History.LastWorking(found.IsStopped(0)); version == "" {
+		if version = found.History.LastWorking(found.History.IsStopped(0)); version == "" {
 			return errors.New(id + " has no earlier version that worked" + mentionPrune(ctx, f.API, id))
 		}
 	}

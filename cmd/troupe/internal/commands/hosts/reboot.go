@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/remote"
 	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -62,12 +63,12 @@ func (w workloads) runsElsewhere(id string, h *host) bool {
 
 // outage describes the downtime that the reboot of h causes for the app of an instance. It returns an empty string if the app has an
 // instance on another host, or can get one.
-func (w workloads) outage(move marathonapi.Move, all []*host, h *host) string {
+func (w workloads) outage(move *pb.Move, all []*host, h *host) string {
 	isConstrained := slices.ContainsFunc(w.apps, func(a marathonapi.App) bool {
-		return a.ID == move.AppID && slices.ContainsFunc(a.Constraints, func(c []string) bool { return len(c) > 2 && c[1] != "GROUP_BY" && c[1] != "MAX_PER" })
+		return a.ID == move.AppId && slices.ContainsFunc(a.Constraints, func(c []string) bool { return len(c) > 2 && c[1] != "GROUP_BY" && c[1] != "MAX_PER" })
 	})
 	switch {
-	case move.State == "finishing" || w.runsElsewhere(move.AppID, h):
+	case move.State == "finishing" || w.runsElsewhere(move.AppId, h):
 		return ""
 	case move.State == "pinned" || move.State == "last":
 		return fmt.Sprintf("will be down while %s reboots, because %s", h, move.Reason)
@@ -103,7 +104,7 @@ func (r *rolling) expectedOutages(ctx context.Context, s servers, all, chosen []
 		}
 		for _, move := range found.Moves {
 			if outage := w.outage(move, all, h); outage != "" {
-				lines = append(lines, cli.Printable(move.AppID+" "+outage))
+				lines = append(lines, cli.Printable(move.AppId+" "+outage))
 			}
 		}
 	}
@@ -120,18 +121,18 @@ func (r *rolling) checkMoves(ctx context.Context, s servers, all []*host, h *hos
 	}
 	marathon, agents, canMove := s.marathon.Client(), []string{h.agentID}, hasOtherAgent(all, h)
 	found, err := marathon.Moves(ctx, agents)
-	if err == nil && canMove && slices.ContainsFunc(found.Moves, func(move marathonapi.Move) bool { return move.State == "movable" }) {
+	if err == nil && canMove && slices.ContainsFunc(found.Moves, func(move *pb.Move) bool { return move.State == "movable" }) {
 		err = marathon.MoveFrom(ctx, agents)
 	}
 	if err != nil {
 		return err
 	}
 	for _, move := range found.Moves {
-		switch stays := move.IsStuck() || move.State == "last" || !canMove && move.State != "finishing"; {
-		case r.ignores(move.AppID):
-		case stays && (w.runsElsewhere(move.AppID, h) || w.outage(move, all, h) != ""):
+		switch stays := marathonapi.IsStuck(move) || move.State == "last" || !canMove && move.State != "finishing"; {
+		case r.ignores(move.AppId):
+		case stays && (w.runsElsewhere(move.AppId, h) || w.outage(move, all, h) != ""):
 		default:
-			return appObstacle(move.AppID, strings.TrimSuffix(fmt.Sprintf("hasn't left %s: %s", h, text.FirstLine(move.Reason)), ": "))
+			return appObstacle(move.AppId, strings.TrimSuffix(fmt.Sprintf("hasn't left %s: %s", h, text.FirstLine(move.Reason)), ": "))
 		}
 	}
 	return nil

@@ -192,7 +192,7 @@ func (r *removal) checkInstances(ctx context.Context, marathon marathonapi.Clien
 	var demands []demand
 	for _, move := range found.Moves {
 		if move.State == "blocked" || move.State == "movable" && move.Reason != "" {
-			problems = append(problems, fmt.Errorf("%v; add a host, or change the app", move))
+			problems = append(problems, fmt.Errorf("%s; add a host, or change the app", apps.DescribeMove(move)))
 		} else if move.State == "movable" || move.State == "pinned" {
 			demands = append(demands, demandOf(move, listed.GetGetTasks().GetTasks()))
 		}
@@ -220,10 +220,10 @@ type demand struct {
 	preflight.Demand
 }
 
-func demandOf(move marathonapi.Move, tasks []*mesos.Task) demand {
-	d := demand{app: move.AppID}
+func demandOf(move *pb.Move, tasks []*mesos.Task) demand {
+	d := demand{app: move.AppId}
 	for _, task := range tasks {
-		if id := task.GetTaskId().GetValue(); id == move.TaskID || strings.HasPrefix(id, move.TaskID+".") { // An instance of a pod has several tasks.
+		if strings.HasPrefix(task.GetTaskId().GetValue()+".", move.TaskId+".") { // An instance of a pod has several tasks.
 			d.CPUs += cli.Scalar(task.GetResources(), "cpus")
 			d.Mem += cli.Scalar(task.GetResources(), "mem")
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // hostsWithRoles returns hosts named a, b, … for a text with L (leads), F (follows), M (missing) and - (no master).
@@ -66,7 +67,7 @@ func TestOutages(t *testing.T) {
 		if err := json.Unmarshal([]byte(`{"id": "/db", `+c.fields+`}`), &w.apps[0]); err != nil {
 			t.Fatal(err)
 		}
-		got := w.outage(marathonapi.Move{AppID: "/db", State: c.state, Reason: "of a reason"}, all, all[0])
+		got := w.outage(&pb.Move{AppId: "/db", State: c.state, Reason: "of a reason"}, all, all[0])
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q", c, got)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -92,7 +91,9 @@ func restartUsers(command *cobra.Command, s *secretapi.Services, secret *local.S
 			continue
 		}
 		if deployments, _ := s.Marathon.Deployments(ctx); slices.ContainsFunc(deployments,
-			func(d marathonapi.Deployment) bool { return d.StepOf(one.ID) > d.CurrentStep }) {
+			func(d *pb.Deployment) bool {
+				return d.StepOf(one.ID, func(string) bool { return true }) > d.GetCurrentStep()
+			}) {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s runs when the deployment in progress continues\n", cli.Printable(one.ID))
 		} else {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s doesn't run now; it runs with the next change of the apps that depend on it, such as `troupe apply` of a Compose file\n", cli.Printable(one.ID))

@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
@@ -45,22 +46,10 @@ var notWithApp = strings.Fields(`name resources shell instances exit_status task
 	volumes rlimits effective_capabilities bounding_capabilities role checkpoint partition_aware framework_capabilities principal secret package
 	group image env_secret`)
 
-// appRun is a run in Marathon's API.
-type appRun struct {
-	ID, AppID, State, Message, TaskID string
-	Active                            bool
-	OmittedVolumes                    []string
-	Termination                       *builtin.Termination
-}
-
-func (r appRun) end() *termination.Termination { return r.Termination.Or(r.Message) }
-
-func (r appRun) hasResult() bool { return r.State == "succeeded" || r.State == "failed" }
-
 // runClient follows one run.
 type runClient struct {
 	marathon cli.Service
-	run      appRun
+	run      *pb.Run
 	// interactive connects standard input to the task, through a terminal if tty is set.
 	interactive, tty bool
 }
@@ -98,7 +87,7 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 	if *f.interactive && !*f.tty {
 		env[inputVariable] = "pipe"
 	}
-	c := &runClient{marathon: f.marathon, interactive: *f.interactive, tty: *f.tty}
+	c := &runClient{marathon: f.marathon, run: &pb.Run{}, interactive: *f.interactive, tty: *f.tty}
 	err = c.send(ctx, http.MethodPost, "/v2/runs", map[string]any{
 		"appId": *f.app, "cmd": *f.command, "args": args, "env": env, "tty": *f.tty, "timeoutSeconds": f.killAfter.Seconds(), "detached": *f.detach,
 	})
@@ -108,14 +97,14 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 	defer c.renew(ctx)()
 	for _, name := range c.run.OmittedVolumes {
 		fmt.Fprintf(command.ErrOrStderr(), "note: the command runs without the volume %s, which only the app's instance may write to; to use its files: troupe exec %s\n",
-			cli.Printable(name), cli.Printable(c.run.AppID))
+			cli.Printable(name), cli.Printable(c.run.AppId))
 	}
 	if !*f.interactive {
 		defer warnOfIgnoredInput(command.ErrOrStderr(), os.Stdin)
 	}
 	err = c.awaitStart(ctx, *f.timeout)
 	if err == nil && *f.detach && c.run.State != "failed" {
-		_, err = fmt.Fprintln(command.OutOrStdout(), c.run.TaskID)
+		_, err = fmt.Fprintln(command.OutOrStdout(), c.run.TaskId)
 		return err
 	}
 	if err == nil {
@@ -127,13 +116,15 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 	if c.run.State == "succeeded" {
 		return nil
 	}
-	if status, ran := c.run.end().ShellStatus(); ran && status != 0 {
+	if status, ran := termination.Stored(c.run.Termination, c.run.Message).ShellStatus(); ran && status != 0 {
 		return cli.ExitStatus(status)
 	}
 	return fmt.Errorf("the command failed: %s", cli.Printable(c.run.Message))
 }
 
-func (c *runClient) path() string { return "/v2/runs/" + url.PathEscape(c.run.ID) }
+func (c *runClient) hasResult() bool { return c.run.State == "succeeded" || c.run.State == "failed" }
+
+func (c *runClient) path() string { return "/v2/runs/" + url.PathEscape(c.run.Id) }
 
 // send sends a request whose response is the run.
 func (c *runClient) send(ctx context.Context, method, path string, body any) (err error) {
@@ -143,7 +134,7 @@ func (c *runClient) send(ctx context.Context, method, path string, body any) (er
 		defer func() { err = cli.Refused(err) }()
 	}
 	if err == nil {
-		return json.Unmarshal(answer, &c.run)
+		return builtin.Decode(answer, c.run)
 	}
 	if unsupported := (builtin.MarathonClient{Service: c.marathon}).Unsupported(err, "can't run one-off commands"); unsupported != nil {
 		return unsupported
@@ -202,34 +193,34 @@ func (c *runClient) awaitStart(ctx context.Context, timeout time.Duration) error
 		if c.run.State == "waiting" && timeout > 0 && time.Since(began) > timeout {
 			return false, fmt.Errorf("the command was not launched within %v: %s", timeout, cli.Printable(c.run.Message))
 		}
-		return c.run.State == "running" || c.run.hasResult(), nil
+		return c.run.State == "running" || c.hasResult(), nil
 	})
 }
 
 // follow copies the output of the run's task, and optionally connects the input to it, until the run has a result. The
 // command continues if its output can't be read.
 func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader cli.Endpoint) error {
-	if c.run.TaskID == "" {
+	if c.run.TaskId == "" {
 		return nil
 	}
-	box, err := sandbox.Find(ctx, leader, "", c.run.TaskID)
+	box, err := sandbox.Find(ctx, leader, "", c.run.TaskId)
 	if err == nil && c.interactive && box.Task.Container() == nil { // The state of the master can lag behind that of Marathon.
 		err = c.await(ctx, func() (bool, error) {
-			box, err = sandbox.Find(ctx, leader, "", c.run.TaskID)
-			return err != nil || box.Task.Container() != nil || c.run.hasResult(), err
+			box, err = sandbox.Find(ctx, leader, "", c.run.TaskId)
+			return err != nil || box.Task.Container() != nil || c.hasResult(), err
 		})
 	}
 	if err != nil {
-		if c.interactive && !c.run.hasResult() {
+		if c.interactive && !c.hasResult() {
 			return err
 		}
 		if !cli.IsNotFound(err) || c.run.State != "failed" { // Otherwise it has never started.
-			fmt.Fprintf(command.ErrOrStderr(), "warning: can't read the output of %s: %v\n", c.run.TaskID, err)
+			fmt.Fprintf(command.ErrOrStderr(), "warning: can't read the output of %s: %v\n", c.run.TaskId, err)
 		}
 		return c.awaitResult(ctx)
 	}
 	copier := &taskoutput.TaskOutput{Interval: taskoutput.RemoteInterval}
-	session, sendsInput := execSession{agent: box.Agent, id: box.Task.Container(), input: os.Stdin}, c.interactive && !c.run.hasResult()
+	session, sendsInput := execSession{agent: box.Agent, id: box.Task.Container(), input: os.Stdin}, c.interactive && !c.hasResult()
 	if sendsInput && c.tty {
 		screen, err := takeScreen()
 		if err != nil {
@@ -261,7 +252,7 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 }
 
 func (c *runClient) awaitResult(ctx context.Context) error {
-	return c.await(ctx, func() (bool, error) { return c.run.hasResult(), nil })
+	return c.await(ctx, func() (bool, error) { return c.hasResult(), nil })
 }
 
 // awaitWithInput sends input until the run has a result. A success counts only if no input was lost.
@@ -283,7 +274,7 @@ func (c *runClient) abandon(ctx context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
 	defer cancel()
 	if err := c.send(ctx, http.MethodDelete, c.path(), nil); err != nil {
-		return fmt.Errorf("%w; the command may still be running: %s", cause, c.run.ID)
+		return fmt.Errorf("%w; the command may still be running: %s", cause, c.run.Id)
 	}
 	return fmt.Errorf("%w; the command was killed", cause)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	"github.com/troupe-project/troupe/messages/consequence"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -104,11 +105,11 @@ func isPlanned(volume marathonapi.Volume) bool {
 }
 
 // leavingApps returns each app of the planned moves once for each host that it leaves.
-func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
+func leavingApps(planned []marathonapi.Volume) (moves []*pb.Move) {
 	for _, volume := range planned {
 		for _, id := range volume.Apps {
-			if one := (marathonapi.Move{AppID: id, Host: volume.Host}); isPlanned(volume) && !slices.Contains(moves, one) {
-				moves = append(moves, one)
+			if isPlanned(volume) && !slices.ContainsFunc(moves, func(m *pb.Move) bool { return m.AppId == id && m.Host == volume.Host }) {
+				moves = append(moves, &pb.Move{AppId: id, Host: volume.Host})
 			}
 		}
 	}

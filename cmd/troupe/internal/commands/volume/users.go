@@ -49,8 +49,8 @@ func (e *launchError) Error() string { return e.reason }
 // explain returns the reason with the last output of the task.
 func (u *volumeUser) explain(ctx context.Context, failed *launchError) string {
 	explanation := u.id + ": " + failed.reason
-	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
-		explanation += apps.QuoteOutput(ctx, u.Client, failure.TaskID)
+	if failure := failed.app.LastTaskFailure; failure.GetTaskId() != "" && failure.GetVersion() == failed.app.Version {
+		explanation += apps.QuoteOutput(ctx, u.Client, failure.GetTaskId())
 	}
 	return explanation
 }
@@ -187,12 +187,12 @@ func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 // no old instance serves meanwhile. Instances without a health check must keep running for operation.FirstMoments.
 func (u *volumeUser) launchOutcome(now time.Time) (done, starting bool, err error) {
 	app := u.app
-	isNew := app.LastTaskFailure.TaskID != u.before.LastTaskFailure.TaskID
-	if isNew && app.Members > 0 && app.LastTaskFailure.Host != u.host { // Other members may fail until they can join the restored one.
+	isNew := app.LastTaskFailure.GetTaskId() != u.before.LastTaskFailure.GetTaskId()
+	if isNew && app.Members > 0 && app.LastTaskFailure.GetHost() != u.host { // Other members may fail until they can join the restored one.
 		return app.Rollout.Ready >= app.Instances, true, nil
 	}
 	if failure := app.LastTaskFailure; isNew {
-		switch failure.State {
+		switch failure.GetState() {
 		case "TASK_FAILED", "TASK_ERROR", "TASK_KILLED": // Marathon kills an unhealthy task.
 			return false, false, u.launchFailure()
 		case "TASK_FINISHED":
@@ -214,7 +214,7 @@ func (u *volumeUser) launchOutcome(now time.Time) (done, starting bool, err erro
 
 // launchFailure omits the number of failures, which includes those on the former files.
 func (u *volumeUser) launchFailure() error {
-	return &launchError{reason: apps.DescribeCrash(u.app.LastTaskFailure.Message, u.app.LastTaskFailure.State, 1), app: u.app}
+	return &launchError{reason: apps.DescribeCrash(u.app.LastTaskFailure.GetMessage(), u.app.LastTaskFailure.GetState(), 1), app: u.app}
 }
 
 // whyNotLaunched returns what an app is waiting for. The switch has reset the app's launch delay, so a new delay means that a task has
