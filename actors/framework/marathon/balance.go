@@ -121,14 +121,11 @@ func (i *instance) isInactive() bool { return i.record.GetInactive() || i.awaits
 type strategy struct{ app *app }
 
 func (s strategy) Limits(version string, wanted int) rollout.Limits {
-	return limitsOf(s.app.at(version), wanted)
+	return limitsOf(s.app.at(version), wanted, s.app.record.GetByOperation())
 }
 
-func limitsOf(def *pb.App, wanted int) rollout.Limits {
-	over := def.GetUpgradeStrategy().GetMaximumOverCapacity()
-	if definition.Exclusive(def) {
-		over = 0
-	}
+func limitsOf(def *pb.App, wanted int, byOperation bool) rollout.Limits {
+	over := definition.OverCapacity(def, byOperation)
 	minimum := int(math.Ceil(float64(wanted) * def.GetUpgradeStrategy().GetMinimumHealthCapacity()))
 	maximum := int(math.Floor(float64(wanted) * (1 + over)))
 	switch { // Otherwise no instance could ever be replaced.

@@ -75,6 +75,7 @@ func (m *Marathon) refuseOperation(s *framework.Session, acceptance *consequence
 				definition.AdjustMembers(c)
 				definition.AdjustAnonymousVolumes(c.After)
 				definition.KeepComputedNumbers(c)
+				c.ByOperation = true
 				seen[t.Id], changes = true, append(changes, c)
 			}
 		}

@@ -95,15 +95,15 @@ func selecting(def *pb.App) []definition.Constraint {
 // of an old one.
 
 // keepsOldInstances reports whether an update to a definition stops no instance before a new one is ready.
-func keepsOldInstances(def *pb.App) bool {
+func keepsOldInstances(def *pb.App, byOperation bool) bool {
 	wanted := int(def.GetInstances())
-	return !def.GetEveryAgent() && !definition.HasMembers(def) && wanted > 0 && limitsOf(def, wanted).Minimum >= wanted
+	return !def.GetEveryAgent() && !definition.HasMembers(def) && wanted > 0 && limitsOf(def, wanted, byOperation).Minimum >= wanted
 }
 
 // blockingInstance returns the old instance for whose place a demand waits; nil if there is none.
 func (d *diagnosis) blockingInstance(q *demand) *reason.Reason {
 	def := q.definition()
-	if q != d.a.queue || !d.isDeploying(d.id) || !keepsOldInstances(def) {
+	if q != d.a.queue || !d.isDeploying(d.id) || !keepsOldInstances(def, d.a.record.GetByOperation()) {
 		return nil
 	}
 	for _, i := range d.a.instances {
@@ -143,7 +143,7 @@ type prediction struct {
 }
 
 func (m *Marathon) findBlockedUpdates(s *framework.Session, msg *pb.FindBlockedUpdates) {
-	definitions := slices.DeleteFunc(slices.Clone(msg.Definitions), func(def *pb.App) bool { return !keepsOldInstances(def) })
+	definitions := slices.DeleteFunc(slices.Clone(msg.Definitions), func(def *pb.App) bool { return !keepsOldInstances(def, true) })
 	switch {
 	case len(definitions) == 0:
 		s.Reply(&pb.BlockedUpdatesFound{})

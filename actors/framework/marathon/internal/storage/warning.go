@@ -211,10 +211,9 @@ func (v View) overlapEffects(c definition.Change, restarts bool) (effects volume
 	if c.Before.GetInstances() != 1 || c.After.GetInstances() == 0 || !runsOnOneHost(c.After) || v.excludedHost(c) != "" {
 		return nil
 	}
-	strategy := c.After.GetUpgradeStrategy()
-	over := strategy.GetMaximumOverCapacity()
-	allowsOverlap := over >= 1 || over > 0 && strategy.GetMinimumHealthCapacity() > 0
-	startsFirst := allowsOverlap && !definition.Resident(c.After) && !definition.Exclusive(c.After)
+	over := definition.OverCapacity(c.After, c.ByOperation || c.Asked.GetDeclared()) // The plan of a file is for an operation.
+	allowsOverlap := over >= 1 || over > 0 && c.After.GetUpgradeStrategy().GetMinimumHealthCapacity() > 0
+	startsFirst := allowsOverlap && !definition.Resident(c.After)
 	before, after := volumesByPath(c.Before), volumesByPath(c.After)
 	for _, at := range values.SortedKeys(after) {
 		switch source := writtenHostPath(after[at]); {
