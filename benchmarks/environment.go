@@ -79,6 +79,9 @@ func (e *environment) start(ctx context.Context, args ...string) *daemon {
 
 // startWith is like start, with additional environment variables.
 func (e *environment) startWith(ctx context.Context, variables, args []string) *daemon {
+	if args[0] == "agent" { // The defaults of Mesos and of former versions. The benchmark's own flags have priority.
+		args = slices.Insert(slices.Clone(args), 1, "--isolation=posix/cpu,posix/mem", "--container_logger=sandbox")
+	}
 	d := must(startDaemon(ctx, e.dir, append([]string{e.troupe}, append(args, "--hostname=127.0.0.1")...), variables...))
 	e.running = append(e.running, d.stop)
 	return d

@@ -17,6 +17,8 @@ import (
 const (
 	// defaultsFolder has the defaults of the troupe-* services.
 	defaultsFolder = "cmd/package/files/defaults"
+	// builtInDefaultsFolder has the defaults that former versions don't have by themselves.
+	builtInDefaultsFolder = "cmd/troupe/internal/commands/daemon/defaults"
 
 	servicePrincipal, serviceSecret = "troupe", "benchmark"
 	// marathonCredential is the environment variable that makes Marathon and the batch queue require a credential.
@@ -80,9 +82,13 @@ func writeCredentials(root string) string {
 
 // writeDefaults returns a file with the defaults of a service. It is for --config, so that the daemon ignores the file of the host.
 func writeDefaults(troupe, name, root string) string {
-	defaults, err := os.ReadFile(filepath.Join(defaultsFolder, name+".yaml"))
-	if err != nil {
-		check(fmt.Errorf("run this benchmark in the root of the repository: %w", err))
+	var defaults []byte
+	for _, folder := range []string{defaultsFolder, builtInDefaultsFolder} {
+		content, err := os.ReadFile(filepath.Join(folder, name+".yaml"))
+		if err != nil {
+			check(fmt.Errorf("run this benchmark in the root of the repository: %w", err))
+		}
+		defaults = append(defaults, content...)
 	}
 	file := filepath.Join(root, name+".yaml")
 	help := must(exec.Command(troupe, name, "--help").Output())

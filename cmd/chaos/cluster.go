@@ -151,6 +151,7 @@ func (c *cluster) masterLine(binary string, host *world.Host) []string {
 func (c *cluster) agentLine(binary string, host *world.Host) []string {
 	return append([]string{binary, "agent", "--master=" + c.url(), "--resources=cpus:4;mem:1024;disk:1024;ports:[31000-31009]",
 		"--registration_backoff_factor=100ms", "--gc_delay=1mins", "--disk_watch_interval=10secs",
+		"--isolation=posix/cpu,posix/mem", // The checks need the process IDs that the tasks have on their hosts.
 	}, c.common(host)...)
 }
 

@@ -167,8 +167,11 @@ func (d *daemon) restart() {
 		d.log = &log{}
 	}
 	d.lives++
-	d.command = exec.Command(cmp.Or(d.program, binary), d.recordingArgs()...)
+	d.command = exec.Command(cmp.Or(d.program, binary), d.withOriginalDefaults(d.recordingArgs())...)
 	d.command.Env, d.command.Dir = slices.Concat(os.Environ(), []string{"E2E_OF_DAEMON=not for tasks"}, d.env), d.dir
+	if d.name == "local" { // Many tests stop programs that ignore SIGTERM.
+		d.command.Env = append(d.command.Env, "MESOS_KILL_GRACE_PERIOD=3secs")
+	}
 	d.command.Stdout, d.command.Stderr = d.log, d.log
 	if err := d.command.Start(); err != nil {
 		d.t.Fatal(err)
@@ -180,6 +183,18 @@ func (d *daemon) restart() {
 		}
 		return response.Body.Close()
 	})
+}
+
+// withOriginalDefaults adds the daemon's file in testdata/defaults to its arguments. A later --defaults of the test has priority.
+func (d *daemon) withOriginalDefaults(args []string) []string {
+	if len(args) == 0 || !slices.Contains([]string{"master", "agent", "marathon"}, args[0]) {
+		return args
+	}
+	file, err := filepath.Abs(filepath.Join("testdata", "defaults", args[0]+".yaml"))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return slices.Insert(slices.Clone(args), 1, "--defaults="+file)
 }
 
 // notRecorded is the flag for a node whose memory a test measures.

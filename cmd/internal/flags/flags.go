@@ -104,6 +104,13 @@ func (s *Set) wasRefused(flag string) bool {
 	return slices.ContainsFunc(s.refused, func(r refusal) bool { return r.flag == flag })
 }
 
+// SetDefault replaces the default value of a flag. Call it before any value is read. Refused reports an invalid one.
+func (s *Set) SetDefault(name, value string) {
+	flag := s.Lookup(name)
+	flag.Value.Set(value)
+	flag.DefValue = flag.Value.String()
+}
+
 // Changed reports whether the flag was set to a valid value.
 func (s *Set) Changed(name string) bool { return s.FlagSet.Changed(name) && !s.wasRefused(name) }
 

@@ -7,12 +7,5 @@ credential: /etc/troupe/credential
 http_credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
 authenticate_http_readwrite: true
-verify_executors: true
-isolation: auto
-private_task_files: true
-named_ports: true
 stay_gone: true
-cgroups_limit_swap: true
-cgroups_max_processes_percent: 15
-container_logger: rotate
 task_log_links: /var/log/troupe/tasks

@@ -2,7 +2,6 @@
 proxy: builtin
 credential: /etc/troupe/lb-credential
 work_dir: /var/lib/troupe-lb
-stats_listener: 127.0.0.1
 # Only for `proxy: haproxy`.
 group: external
 haproxy_config: /var/lib/troupe-lb/haproxy.cfg

@@ -2,7 +2,3 @@
 http_address: 127.0.0.1
 # With the timeouts in master.yaml, instances are replaced 36 to 40 seconds after their host was lost.
 min_unreachable_time: 22secs
-no_backoff_after: 10secs
-kill_grace_period: 10secs
-pull_before_update: true
-pin_images: true

@@ -1,7 +1,6 @@
 # Defaults of troupe-master. To change them, set the same flags in /etc/troupe/master.yaml.
 ip: 127.0.0.1
 work_dir: /var/lib/mesos
-daily_backups: 7
 log_dir: /var/log/mesos
 credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
@@ -11,8 +10,6 @@ authenticate_http_frameworks: true
 authenticate_http_readwrite: true
 service_principals: troupe
 admins: troupe
-network_range: auto
-contended_offer_timeout: 10secs
 secrets_authority: /etc/troupe/ssl
 # An agent is unreachable after about 15 seconds, unless most agents are missing. See also marathon.yaml.
 agent_ping_timeout: 2secs

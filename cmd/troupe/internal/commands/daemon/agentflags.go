@@ -51,9 +51,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	options, agent := &f.options, f.options.Agent
 	options.Heartbeat = 30 * time.Second
 	options.Systemd = true // only for the service, not for programs that embed an agent
-	if hasOriginalName() {
-		*agent.ReconfigurationPolicy = "equal"
-	}
+	*agent.ReconfigurationPolicy = "equal"
 	f.imageFlags = defineImageFlags(set, options)
 	f.isolationFlags = defineIsolationFlags(set, options)
 	f.dockerFlags = defineDockerFlags(set)
@@ -124,6 +122,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	set.Alias("slave_subsystems", "agent_subsystems")
 	unusedByAgent.Define(set)
 	set.Gather(f.check)
+	useSafeDefaults(set, "agent")
 	return f
 }
 

@@ -55,10 +55,10 @@ func TestNetworksEnableTheirIsolator(t *testing.T) {
 		args []string
 		want string
 	}{
-		{nil, isolators.Default},
-		{[]string{"--network_cni_config_dir=/networks"}, isolators.Default + ",network/cni"}, // which then reports the missing flag
+		{nil, isolators.Auto},
+		{[]string{"--network_cni_config_dir=/networks", "--isolation="}, isolators.Default + ",network/cni"}, // which then reports the missing flag
 		{[]string{"--isolation=disk/du"}, "disk/du"},
-		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins"}, isolators.Default + ",network/cni"},
+		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins"}, isolators.Auto},
 		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins", "--isolation="}, isolators.Default + ",network/cni"},
 		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins", "--isolation=disk/du,network/ports"}, "disk/du,network/ports,network/cni"},
 		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins", "--isolation=network/cni,disk/du"}, "network/cni,disk/du"},

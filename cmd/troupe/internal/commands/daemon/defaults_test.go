@@ -1,12 +1,15 @@
 package daemon
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/configfile"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/node"
 )
@@ -27,8 +30,9 @@ func TestDisplayedDefaults(t *testing.T) {
 		}
 	}
 	ofMaster, ofAgent := node.DefaultMaster(), node.DefaultAgent(cli.WorkDir)
+	plainMaster := newMasterFlags(repeat("master")).options
 	for _, pair := range [][2]proto.Message{
-		{ofMaster.Master, master.options.Master}, {ofMaster.Allocator, master.options.Allocator},
+		{plainMaster.Master, master.options.Master}, {ofMaster.Allocator, master.options.Allocator},
 		{ofMaster.Registrar, master.options.Registrar}, {ofAgent.Agent, agent.options.Agent},
 	} {
 		if !proto.Equal(pair[0], pair[1]) {
@@ -40,6 +44,33 @@ func TestDisplayedDefaults(t *testing.T) {
 	}
 	if ofMaster.Build.Version != cli.Version || ofAgent.Build.Version != cli.Version {
 		t.Errorf("nodes are of version %s and %s, the program is of %s", ofMaster.Build.Version, ofAgent.Build.Version, cli.Version)
+	}
+}
+
+// The built-in defaults are valid, count as defaults, and aren't repeated in the files of the package.
+func TestSafeDefaults(t *testing.T) {
+	files, err := safeDefaults.ReadDir("defaults")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		daemon := strings.TrimSuffix(file.Name(), ".yaml")
+		builtIn, builtInErr := configfile.Read("defaults/" + file.Name())
+		packaged, packagedErr := configfile.Read("../../../../package/files/defaults/" + file.Name())
+		set := flags.On(pflag.NewFlagSet(daemon, pflag.ContinueOnError))
+		completion(set, daemon)
+		if err := errors.Join(append(builtIn.Errors, builtInErr, packagedErr)...); err != nil {
+			t.Fatal(err)
+		}
+		for _, setting := range builtIn.Own {
+			name, want := setting.Flag, builtIn.Own.Get(setting.Flag)
+			if flag := set.Lookup(name); flag.Value.String() != want || flag.DefValue != want || flag.Changed {
+				t.Errorf("%s: --%s is %s with the default %s, want %s", daemon, name, flag.Value, flag.DefValue, want)
+			}
+			if packaged.Own.Get(name) != "" {
+				t.Errorf("%s: the package repeats --%s", daemon, name)
+			}
+		}
 	}
 }
 

@@ -55,7 +55,7 @@ func defineDomainFlags(set *flags.Set) *domainFlags {
 	set.BoolVar(&f.certificates, "domain_certificates", "give HAProxy the certificates of the apps' domains, and let it answer their challenges")
 	set.PathVar(&f.workDir, "work_dir", "directory for the copy of routes and certificates")
 	set.UintVar(&f.maxConnections, "max_connections", "maximum number of connections of clients, and of requests in progress, with --proxy=builtin")
-	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port, or IP:PORT; HAProxy uses --listener unless this flag is set")
+	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port, or IP:PORT; under the name marathon-lb, the default is --listener")
 	set.TextFunc("trusted_proxies", "", "addresses or networks of proxies whose X-Forwarded-For names the client, comma-separated, with --proxy=builtin", f.addTrusted)
 	set.TextVar(&f.accessLog, "access_log", "file for a line of JSON per request, or - for the standard output, with --proxy=builtin")
 	return f

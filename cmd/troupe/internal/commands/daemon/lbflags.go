@@ -110,7 +110,7 @@ func (f *balancerFlags) check() error {
 	if f.domains.proxy == proxyBuiltin {
 		return errors.Join(common, f.checkBuiltin())
 	}
-	if f.set.Changed("stats_listener") {
+	if f.set.Changed("stats_listener") || !hasOriginalName() {
 		_, wrong := netip.ParseAddr(f.domains.statsAddress())
 		common = errors.Join(common, when(wrong != nil, "flag --stats_listener=%s: expected an IP address, or IP:PORT", f.domains.statsListener))
 		o.StatsListener = f.domains.statsAddress()

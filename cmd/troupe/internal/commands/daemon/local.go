@@ -25,9 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/node"
-	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/isolators"
-	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // localFlags configure a cluster in a single process.
@@ -229,8 +227,8 @@ func (f *localFlags) start(ctx context.Context, workDir string, port uint16, isF
 		if err != nil {
 			return nil, cli.UsageError{Err: err}
 		}
-		if !isForCommand && !agentFlags.set.Changed("container_logger") {
-			agentFlags.choose(container.RotateLogger)
+		if isForCommand && !agentFlags.set.Changed("container_logger") { // All of its output is printed.
+			agentFlags.choose("sandbox")
 		}
 		agent, err := agentFlags.find(log.With().Str("node", name).Logger(), logFile)
 		if err != nil {
@@ -239,8 +237,8 @@ func (f *localFlags) start(ctx context.Context, workDir string, port uint16, isF
 		agent.Share = int(*f.agents)
 		agent.ShareIndex = int(i)
 		agent.Attended = true
-		if !agentFlags.set.Changed("named_ports") && os.Geteuid() == 0 {
-			agent.Network.HostPorts.Named = true
+		if !agentFlags.set.Changed("named_ports") && os.Geteuid() != 0 {
+			agent.Network.HostPorts.Named = false
 		}
 		// A different number of agents or another port changes each agent. Users don't benefit from a rejection in this
 		// case.
@@ -292,11 +290,8 @@ func (f *localFlags) masterOptions(workDir string, port uint16, log zerolog.Logg
 		if !masterFlags.set.Changed("agent_reregister_timeout") {
 			options.Master.AgentReregisterTimeoutNanos = new(int64(agentReturnTimeout))
 		}
-		if !masterFlags.set.Changed("contended_offer_timeout") {
-			options.Master.ContendedOfferTimeoutNanos = int64(10 * time.Second)
-		}
-		if !masterFlags.set.Changed("network_range") && os.Geteuid() == 0 {
-			options.Master.NetworkRange = routing.Auto
+		if !masterFlags.set.Changed("network_range") && os.Geteuid() != 0 {
+			options.Master.NetworkRange = ""
 		}
 		all = append(all, options)
 	}

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/spf13/pflag"
@@ -101,9 +100,6 @@ func reasonForEnd(running context.Context, err error) error {
 	return err
 }
 
-// localNoBackoffAfter is the default of --no_backoff_after, as in the service troupe-marathon.
-const localNoBackoffAfter = 10 * time.Second
-
 // defineMarathon defines the Marathon of a local cluster.
 func (f *localFlags) defineMarathon(set *flags.Set) localService {
 	port := set.Uint16("marathon_port", 8080, "Marathon API port; 0: any")
@@ -120,15 +116,6 @@ func (f *localFlags) defineMarathon(set *flags.Set) localService {
 			marathon, err := parseFlags(newMarathonFlags, line)
 			if err != nil {
 				return cli.UsageError{Err: err}
-			}
-			if !marathon.set.Changed("no_backoff_after") {
-				marathon.scheduler.NoBackoffAfter = localNoBackoffAfter
-			}
-			if !marathon.set.Changed("pin_images") {
-				marathon.scheduler.PinImages = true
-			}
-			if !marathon.set.Changed("pull_before_update") {
-				marathon.scheduler.PullBeforeUpdate = true
 			}
 			ctx, cancel := context.WithCancel(ctx)
 			var serving sync.WaitGroup

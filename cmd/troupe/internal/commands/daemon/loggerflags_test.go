@@ -28,9 +28,8 @@ func TestLoggerFlags(t *testing.T) {
 		want container.Logger // nil: not a rotating logger
 		err  string
 	}{
-		{nil, nil, ""},
+		{nil, container.Rotating{Stdout: limits(10<<20, 5), Stderr: limits(10<<20, 5)}, ""},
 		{[]string{"--container_logger=sandbox"}, nil, ""},
-		{[]string{"--container_logger=rotate"}, container.Rotating{Stdout: limits(10<<20, 5), Stderr: limits(10<<20, 5)}, ""},
 		{[]string{"--container_logger=rotate", "--container_log_max_size=1MB", "--container_log_max_files=2"}, container.Rotating{Stdout: limits(1<<20, 2), Stderr: limits(1<<20, 2)}, ""},
 		{[]string{"--container_logger=rotate", "--container_log_max_size=1B"}, nil, "expected at least"},
 		{[]string{mesos}, container.Rotating{Stdout: limits(10<<20, 1), Stderr: limits(10<<20, 1)}, ""},
@@ -39,7 +38,7 @@ func TestLoggerFlags(t *testing.T) {
 		{[]string{"--container_logger=com_mesosphere_mesos_JournaldLogger", modules("com_mesosphere_mesos_JournaldLogger", "destination_type=fluentbit+logrotate", "logrotate_max_stdout_size=2MB", "logrotate_stdout_options=rotate 9")},
 			container.Rotating{Stdout: limits(2<<20, 10), Stderr: limits(10<<20, 1)}, ""},
 		{[]string{mesos, modules("org_apache_mesos_LogrotateContainerLogger", "colour=red")}, nil, "parameter colour of org_apache_mesos_LogrotateContainerLogger: unknown setting"},
-		{[]string{modules("org_apache_mesos_TestIsolator")}, nil, ""},
+		{[]string{modules("org_apache_mesos_TestIsolator"), "--container_logger=sandbox"}, nil, ""},
 		{[]string{modules("org_apache_mesos_TestIsolator"), "--isolation=org_apache_mesos_TestIsolator"}, nil, "there is no isolator org_apache_mesos_TestIsolator"},
 		{[]string{"--modules_dir=testdata/modules", mesos}, container.Rotating{Stdout: limits(3<<20, 1), Stderr: limits(10<<20, 1)}, ""},
 		{[]string{"--modules_dir=/nowhere"}, nil, "flag --modules_dir: open /nowhere"},

@@ -137,6 +137,7 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 	f.acme.define(set)
 	f.defineUnused(unusedByMarathon)
 	set.Alias("max_tasks_per_offer", "max_instances_per_offer")
+	useSafeDefaults(set, "marathon")
 	return f
 }
 

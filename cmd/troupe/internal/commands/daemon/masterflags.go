@@ -106,6 +106,7 @@ func newMasterFlags(set *flags.Set) *masterFlags {
 	set.Optional("offer_timeout", "quorum")
 	unusedByMaster.Define(set)
 	set.Gather(f.check)
+	useSafeDefaults(set, "master")
 	return f
 }
 

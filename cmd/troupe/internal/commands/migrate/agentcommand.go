@@ -19,6 +19,8 @@ import (
 var (
 	// privateDirectories have other formats than those of troupe agent, and mesos-agent needs them if it returns.
 	privateDirectories = []string{"runtime_dir", "docker_store_dir", "fetcher_cache_dir"}
+	// takeoverFlags turn off the checks that Mesos lacks, and that its running executors or its way back could fail.
+	takeoverFlags = map[string]string{"private_task_files": "false", "verify_executors": "false"}
 	// confidentialFlags can contain passwords.
 	confidentialFlags = []string{"docker_config", "executor_environment_variables"}
 )
@@ -36,6 +38,7 @@ func (daemons Daemons) reportAgentCommands(out io.Writer, agents []agent) {
 	fmt.Fprintf(out, "\nCommands of the new agents; replace any %s with the value in the old agent's configuration:\n", placeholder)
 	known := daemons.agentFlags()
 	for _, a := range agents {
+		maps.Copy(a.flags, takeoverFlags)
 		fmt.Fprintf(out, "  %s:\n    %s\n", cli.Printable(a.Hostname), cli.Printable(daemons.agentCommand(known, a.flags)))
 	}
 }

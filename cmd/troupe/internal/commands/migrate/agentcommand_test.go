@@ -42,7 +42,8 @@ func TestAgentsWithCommand(t *testing.T) {
 		{Hostname: "d", flags: map[string]string{"port": "5052"}}, {Hostname: "c", flags: map[string]string{"graphite_reporting_interval": "1mins"}},
 		{Hostname: "b"}, {Hostname: "a", flags: map[string]string{"isolation": "cgroups/mem"}},
 	})
-	const want = "configuration:\n  a:\n    troupe agent --isolation=cgroups/mem\n  d:\n    troupe agent --port=5052\n"
+	const unchecked = " --private_task_files=false --verify_executors=false\n"
+	const want = "configuration:\n  a:\n    troupe agent --isolation=cgroups/mem" + unchecked + "  d:\n    troupe agent --port=5052" + unchecked
 	if !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got %s", &out)
 	}

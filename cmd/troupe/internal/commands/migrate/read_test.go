@@ -81,9 +81,10 @@ Steps, each with its rollback:
 	if got = strings.ReplaceAll(got, strings.TrimPrefix(url, "http://"), "ADDRESS"); !strings.HasPrefix(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	const command = "\n  127.0.0.1:\n    troupe agent '--attributes=rack:r1;zone:z1' --hostname=127.0.0.1 --ip=127.0.0.1 --master=ADDRESS " +
+	const command = "\n  127.0.0.1:\n    troupe agent '--attributes=rack:r1;zone:z1' --cgroups_limit_swap=false --hostname=127.0.0.1 " +
+		"--ip=127.0.0.1 --isolation=posix/cpu,posix/mem --master=ADDRESS --private_task_files=false " +
 		"--reconfiguration_policy=equal '--resources=cpus:4;mem:4096;disk:10240;ports:[31000-32000]' " +
-		"--systemd_enable_support=false --work_dir=/var/lib/mesos/agent\n"
+		"--systemd_enable_support=false --verify_executors=false --work_dir=/var/lib/mesos/agent\n"
 	if got = regexp.MustCompile(`127.0.0.1:\d+`).ReplaceAllString(got, "ADDRESS"); !strings.HasSuffix(got, command) {
 		t.Errorf("got\n%s\nwant the end%s", got, command)
 	}

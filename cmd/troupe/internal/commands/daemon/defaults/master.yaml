@@ -1,0 +1,3 @@
+daily_backups: 7
+network_range: auto
+contended_offer_timeout: 10secs
