@@ -44,3 +44,17 @@ func TestMask(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestUsualPasswordsAreHidden(t *testing.T) {
+	for _, c := range []struct{ name, value, want string }{
+		{"DB_PASS", "word", "***"}, {"DB_PASSWD", "word", "***"}, {"MYSQL_PWD", "word", "***"}, {"PGPASS", "word", "***"},
+		{"SMTP_PASS_2", "word", "***"}, {"SENTRY_DSN", "https://word@sentry/1", "***"},
+		{"DATABASE", "shop:word@tcp(db:3306)/shop", "shop:***@tcp(db:3306)/shop"},
+		{"DATABASE", "Server=db;Uid=shop;Pwd=word", "Server=db;Uid=shop;Pwd=***"},
+		{"PASSENGER_PORT", "3000", "3000"},
+	} {
+		if got := Mask(map[string]any{c.name: c.value})[c.name]; got != c.want {
+			t.Errorf("%s=%s is shown as %s, want %s", c.name, c.value, got, c.want)
+		}
+	}
+}

@@ -13,13 +13,13 @@ import (
 // Hidden replaces the values of secrets.
 const Hidden = "***"
 
-const secretWords = `(?i:PASSWORD|SECRET|TOKEN|KEY)`
+const secretWords = `(?i:PASS(?:WORD|WD|PHRASE)|(?:PASS|PWD|DSN)(?:\b|_)|SECRET|TOKEN|KEY)`
 
 var (
 	// secretName matches the names of variables and fields whose values are not shown.
 	secretName = pattern.Of(secretWords)
-	// embedded matches secrets that a text itself reveals as such: the password of a URL, and NAME=VALUE.
-	embedded = pattern.Of(`(://[^\s:/@]*:)\S+(@)|(` + secretWords + `[\w.-]*=)(?:"[^"]*"|'[^']*'|\S+)`)
+	// embedded matches secrets that a text itself reveals as such: the password of a URL, NAME=VALUE, and USER:PASSWORD@tcp( of MySQL.
+	embedded = pattern.Of(`(://[^\s:/@]*:)\S+(@)|(` + secretWords + `[\w.-]*=)(?:"[^"]*"|'[^']*'|\S+)|(\w:)[^\s:]+(@tcp\()`)
 )
 
 // shortestValue is the length from which a secret is also hidden in texts that merely contain the same characters.
@@ -107,7 +107,7 @@ func (s Secrets) maskChange(path string, before, after any) (maskedBefore, maske
 		case secretName().MatchString(name), isText && (isMade(text) || hasSecret && !next[text]):
 			return Hidden
 		case isText:
-			return embedded().ReplaceAllString(s.MaskValues(text), "${1}${3}"+Hidden+"${2}")
+			return embedded().ReplaceAllString(s.MaskValues(text), "${1}${3}${4}"+Hidden+"${2}${5}")
 		}
 		return value
 	}
