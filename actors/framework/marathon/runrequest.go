@@ -83,6 +83,7 @@ func (m *Marathon) oneOffDefinition(a *app, member *int32, msg *pb.StartRun) (*p
 	if refused := p.Refusal(); refused != nil {
 		return nil, refused
 	}
+	m.volumeView().ProtectDatabase(source, def)
 	return def, m.requireTroupe("one-off commands of apps")
 }
 

@@ -159,6 +159,19 @@ func (v View) OmitHeldVolumes(run *pb.App) (names []string) {
 	return names
 }
 
+// ProtectDatabase makes a one-off command's volumes read-only while a well-known database server of its app writes to them. Any script
+// could start a second server.
+func (v View) ProtectDatabase(of, run *pb.App) {
+	if !appdata.Command(of).Program().IsDatabase() {
+		return
+	}
+	for _, mount := range appdata.Mounts(run) {
+		if !mount.Shared && !mount.SingleWriter && len(v.InstancesOn(mount.Name)) > 0 {
+			run.Container.Volumes[mount.Index].Mode = new("RO")
+		}
+	}
+}
+
 // singleWriterEffects warns if a change removes the setting singleWriter from a volume with data. The volume keeps the setting of a
 // deleted app, so a new app can remove it, too.
 func (v View) singleWriterEffects(c definition.Change) (effects volumeEffects) {
