@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
@@ -86,7 +87,8 @@ func (m *Marathon) checkImages(msg *pb.ChangeApps) *pb.Refused {
 // withImages completes a change with the digests in its request.
 func (m *Marathon) withImages(c definition.Change, msg *pb.ChangeApps) definition.Change {
 	c = m.restoringImages(c)
-	c.KeepsImages = msg.KeepImages
+	editsWriter := c.Asked.GetBaseVersion() != "" && len(appdata.Mounts(c.After)) > 0 // A moved tag could keep its data elsewhere.
+	c.KeepsImages = msg.KeepImages || editsWriter
 	if c.After.GetVersionInfo() != nil && !c.Restart || c.After.GetLabels()[pb.PullPolicyLabel] == "never" && !c.After.IsComposeService() {
 		return c
 	}

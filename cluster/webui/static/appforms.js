@@ -40,7 +40,12 @@ export const suspend = (app) => ask({
 /** @param {App} app @param {string} warning */
 export const restart = (app, warning) => ask({
   title: `Restart ${app.id}?`, button: 'Restart', about: `Running instances are replaced, a few at a time. ${warning}`.trim(), fields: force(app),
-  act: (values) => operate(values, {kind: 'restart', apps: [app.id]}),
+  async act(values) { // An app with volumes keeps its images, because a moved tag could keep its data elsewhere.
+    const {app: {images = [], container}} = await read(`${appPath(app.id)}?embed=app.images`);
+    const hasData = container?.volumes?.some((/** @type {any} */ volume) => volume.persistent || volume.mode === 'RW');
+    const kept = (hasData ? images : []).map((/** @type {string} */ image) => `&image=${encodeURIComponent(image)}`).join('');
+    await operate(values, {kind: 'restart', apps: [app.id]}, kept);
+  },
 });
 
 /** @param {App} app */

@@ -66,7 +66,7 @@ func (v View) AddEffects(planned []*pb.PlannedChange, changes []definition.Chang
 		planned[n].PredecessorImage = predecessor.GetContainer().GetDocker().GetImage()
 		effects := slices.Concat(memberEffects(c), v.readOnlyEffects(c), v.hostEffects(c), v.variableEffects(c.Before, c.After), inherited,
 			copies[n], v.singleWriterEffects(c), releaseEffects(c), v.overlapEffects(c, planned[n].Restart),
-			v.readerEffects(c), v.formerMountEffects(c))
+			v.readerEffects(c), v.formerMountEffects(c), v.editedImageEffects(c))
 		for _, mount := range addedMounts(c) {
 			if !slices.Contains(definition.VolumeNames(c.Before), mount.Name) {
 				effects = append(effects, v.newVolumeEffects(c, mount)...)
@@ -80,6 +80,20 @@ func (v View) AddEffects(planned []*pb.PlannedChange, changes []definition.Chang
 		}
 		planned[n].Volumes = append(planned[n].Volumes, effects...)
 	}
+}
+
+// editedImageEffects finds the volumes with data whose app gets another image by an edit. Marathon can't read images. A client that
+// has compared their data paths names the digest.
+func (v View) editedImageEffects(c definition.Change) (effects volumeEffects) {
+	image := definition.ImageOf(c.After)
+	if c.Asked.GetBaseVersion() == "" || image == definition.ImageOf(c.Before) || len(c.Images) > 0 {
+		return nil
+	}
+	for _, mount := range v.mountsWithData(c.After) {
+		effects.leaves(mount.Name, "no longer sees the volume %s if the image %s doesn't keep its data in %s; `troupe plan` checks that",
+			mount.Name, image, mount.Path)
+	}
+	return effects
 }
 
 // readerEffects finds the read-only mounts whose volume with data is exchanged for an empty one.
