@@ -169,7 +169,42 @@ func TestComposeReturnsToItsHostPath(t *testing.T) {
 	c.succeeds("keeps the users of "+outer+" on host2\n[^!]*$", "plan", "--group=renamed", file)
 }
 
-// With a Docker engine, `app run` warns about the VOLUME of an image, and an app with a volume keeps its host name.
+// A new app of `app run --image` keeps the VOLUME of its image through all changes. An app that has run without it doesn't change.
+func TestAppRunKeepsImageVolume(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	image := imagetest.Serve(t, nil).Push("store:1", imageWithVolume(t))
+	c := startVolumeCluster(t, "--isolation=filesystem/linux,docker/runtime,network/cni,namespaces/pid", "--image_providers=docker")
+	file := func(more string) string {
+		return "--file=" + writeTemporary(t, []byte(`{"cpus": 0.1, "mem": 32, "networks": [{"mode": "container/bridge"}], "cmd": "exec busybox sleep 1000",
+			"labels": {"TROUPE_MIN_RUNNING_TIME": "0s"}, "taskKillGracePeriodSeconds": 0`+more+`}`))
+	}
+	run := []string{"app", "run", "db", file(""), "--image=" + image}
+	rows := func(want string) { c.succeeds("^"+want+"(using .*\n)?$", "exec", "db", "--", "cat", "/data/rows") }
+	c.succeeds("", run...)
+	c.succeeds("", "exec", "db", "--", "sh", "-c", "printf x >> /data/rows")
+	for _, change := range [][]string{
+		{"app", "restart", "db"}, run, {"app", "run", "db", "--image=" + image, "--mem=40"}, {"app", "update", "db", file(""), "--env=A=1"},
+	} {
+		c.succeeds("", change...)
+		rows("ix")
+	}
+	c.succeeds("", "app", "delete", "db")
+	c.fails("/db would start without the volume /db-data-", "app", "run", "db", file(""), "--image="+image+"-missing")
+	c.succeeds("", run...)
+	rows("ix")
+
+	c.succeeds("", "app", "run", "old", file(fmt.Sprintf(`, "container": {"type": "DOCKER", "docker": {"image": %q}}`, image)))
+	c.succeeds("the files in /data are lost.*troupe app update /old --volume=/data", "app", "run", "old", "--image="+image)
+	c.succeeds("", "app", "run", "named", file(""), "--image="+image, "--volume=/data")
+	if got := c.output("volume", "list", "-o", "name"); !regexp.MustCompile(`^/db-data-\w+\n/named\n$`).MatchString(got) {
+		t.Errorf("the volumes are %q", got)
+	}
+}
+
+// With a Docker engine, `app run` gives the VOLUME of an image a volume, and an app with a volume keeps its host name.
 func TestHostNameInDocker(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
@@ -181,8 +216,8 @@ func TestHostNameInDocker(t *testing.T) {
 		return strings.TrimSpace(c.output("exec", "mq", "--", "cat", "/proc/sys/kernel/hostname"))
 	}
 
-	c.succeeds("warning: the files in /data are lost at each restart.*troupe app update /mq --volume=/data", "app", "run", "mq", checked, "--image=store:1", "--command=exec sleep 9999")
-	c.succeeds("", "app", "update", "mq", "--volume=/data")
+	c.succeeds("", "app", "run", "mq", checked, "--image=store:1", "--command=exec sleep 9999")
+	c.succeeds("/mq-data-", "volume", "list")
 	if got := hostname(); got != "mq-3b018c8f" {
 		t.Errorf("got the host name %q", got)
 	}

@@ -60,7 +60,7 @@ func AppLabels() []AppLabel {
 		{OptionalLabel, byCompose, "is true if a deployment continues after the release has failed"},
 		{EntrypointArgsLabel, byCompose, "is the number of arguments that belong to the entrypoint, which one-off commands keep"},
 		{ProfilesLabel, byCompose, "lists the profiles of the service, with commas"},
-		{AnonymousVolumesLabel, byCompose, "lists the paths at which an app with one instance gets volumes, with colons"},
+		{AnonymousVolumesLabel, byCompose + ", or `troupe app run`", "lists the paths at which an app with one instance gets volumes, with colons"},
 		{BuiltImageLabel, byCompose, "contains the key `image` of a service whose image was built instead of pulled"},
 		{SecretsLabel, byCompose, "contains the time of the last change of a secret for which the service was updated, which also selects the values of an uncommitted revision"},
 		{RefilledLabel, byCompose, "lists the generations of the volumes that a release step reads, if they were filled again"},

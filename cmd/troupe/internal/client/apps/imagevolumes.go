@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/anonymous"
 	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -32,29 +33,6 @@ func RefreshedTag(app marathonapi.Spec) string {
 		return tags[0]
 	}
 	return ""
-}
-
-// unmountedPaths returns those of an image's paths that are in no volume or tmpfs of an app's definition.
-func unmountedPaths(app marathonapi.Spec, paths []string) (unmounted []string) {
-	var targets []string
-	for _, volume := range app.Container.Volumes {
-		targets = append(targets, volume.ContainerPath)
-	}
-	for _, parameter := range app.Container.Docker.Parameters {
-		switch parts := strings.Split(parameter.Value, ":"); {
-		case parameter.Key == "tmpfs":
-			targets = append(targets, parts[0])
-		case parameter.Key == "volume" && len(parts) > 1:
-			targets = append(targets, parts[1])
-		}
-	}
-	for _, at := range paths {
-		at = path.Join("/", at)
-		if at != "/" && !slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(at+"/", path.Clean(target)+"/") }) {
-			unmounted = append(unmounted, at)
-		}
-	}
-	return unmounted
 }
 
 // imageEffects warns if the new image of an app keeps its files at another path, as PostgreSQL 18 does after 17.
@@ -101,7 +79,7 @@ func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePa
 		return ""
 	}
 	declared, _ := lookUp(next)
-	paths := unmountedPaths(after, declared.Volumes)
+	paths := anonymous.Unmounted(s.After, declared.Volumes)
 	if len(paths)+len(declared.Variables) == 0 {
 		return ""
 	}
@@ -114,7 +92,7 @@ func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePa
 	}
 	for _, name := range slices.Sorted(maps.Keys(declared.Variables)) {
 		from, to := known.Variables[name], declared.Variables[name]
-		if from != "" && from != to && after.Env[name] == nil && len(unmountedPaths(after, []string{from})) == 0 {
+		if from != "" && from != to && after.Env[name] == nil && len(anonymous.Unmounted(s.After, []string{from})) == 0 {
 			return fmt.Sprintf("the new image sets %s to %s instead of %s", name, to, from)
 		}
 	}
@@ -137,7 +115,7 @@ func EmptiedFolders(ctx context.Context, a marathonapi.App, leader cli.Endpoint)
 	if !found {
 		return "", ""
 	}
-	paths := unmountedPaths(a.Spec, preflight.StoredImageVolumes(ctx, leader, agentID, image, appid.Parent(a.ID)))
+	paths := anonymous.Unmounted(a.Fields(), preflight.StoredImageVolumes(ctx, leader, agentID, image, appid.Parent(a.ID)))
 	if len(paths) == 0 {
 		return "", ""
 	}

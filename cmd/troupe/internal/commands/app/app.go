@@ -83,6 +83,9 @@ func newAppRunCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := given.keepImageVolumes(command, way.Marathon, id, app); err != nil {
+			return err
+		}
 		if err := confirmFlags(command, way, given, id, app); err != nil {
 			return err
 		}
@@ -128,6 +131,9 @@ func newAppUpdateCommand() *cobra.Command {
 		}
 		if len(app) == 1 {
 			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --env_secret, --image, --build, --volume, --network, --domain, --port or --health")}
+		}
+		if err := given.keepImageVolumes(command, way.Marathon, id, app); err != nil {
+			return err
 		}
 		if err := confirmFlags(command, way, given, id, app); err != nil {
 			return err

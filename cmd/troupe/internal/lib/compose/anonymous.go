@@ -4,25 +4,17 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/cmd/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/anonymous"
 	"github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/namedvolume"
-	"github.com/troupe-project/troupe/messages/pattern"
 )
 
-// This file finds the folders for which Docker creates anonymous volumes: those in the file, and those that images declare
-// with VOLUME. It lists them in a label, and Marathon gives the app volumes for them while it has one instance.
-
-func anonymousPaths(app object) []string {
-	label, _ := field(app, "labels", marathon.AnonymousVolumesLabel).(string)
-	return strings.FieldsFunc(label, func(r rune) bool { return r == ':' })
-}
+// This file finds the folders for which Docker creates anonymous volumes: those in the file, and those that images declare with VOLUME.
 
 // setAnonymousVolumes keeps the anonymous volumes in the file.
 func (s *composeService) setAnonymousVolumes() {
@@ -59,24 +51,12 @@ func (p *Project) keepPaths(place string, app object, paths []string) {
 	}
 	if instances > 1 || addsInstances(app) {
 		p.note(place, "%s loses the files in %s at each restart, because it can have several instances", id, strings.Join(paths, " and "))
-		if stored != nil && len(anonymousPaths(stored)) == 0 { // The label would restart it without a benefit.
+		if stored != nil && len(anonymous.Paths(stored)) == 0 { // The label would restart it without a benefit.
 			return
 		}
 	}
-	all := anonymousPaths(app)
-	for _, at := range paths {
-		if strings.Contains(at, ":") {
-			p.note(place, "%s loses the files in %s at each restart, because the path contains a colon; use a named volume", id, at)
-		} else {
-			all = append(all, at)
-		}
-	}
-	if app["labels"] == nil {
-		app["labels"] = object{}
-	}
-	if labels, isObject := app["labels"].(object); isObject && len(all) > 0 {
-		slices.Sort(all)
-		labels[marathon.AnonymousVolumesLabel] = strings.Join(slices.Compact(all), ":")
+	for _, at := range anonymous.Add(app, paths) {
+		p.note(place, "%s loses the files in %s at each restart, because the path contains a colon; use a named volume", id, at)
 	}
 }
 
@@ -106,10 +86,10 @@ func (p *Project) keepImageVolumes(ctx context.Context, cluster Cluster, images 
 	lookups.Wait()
 	for i, one := range p.Apps {
 		if failures[i] != nil {
-			declared[i] = anonymousPaths(p.existing.Apps[one.ID])
+			declared[i] = anonymous.Paths(p.existing.Apps[one.ID])
 			p.note(one.place(), "%s may lose files at each restart if its image declares a VOLUME that the file doesn't list; failed to look up the image: %v", one.ID, failures[i])
 		}
-		p.keepPaths(one.place(), one.Fields, unmounted(one.Fields, declared[i]))
+		p.keepPaths(one.place(), one.Fields, anonymous.Unmounted(one.Fields, declared[i]))
 		if failures[i] != nil && p.existing.Apps[one.ID] == nil {
 			if err := p.refuseWithoutKeptVolume(one, failures[i]); err != nil {
 				return err
@@ -123,20 +103,10 @@ func (p *Project) keepImageVolumes(ctx context.Context, cluster Cluster, images 
 // deleted app with its ID has left.
 func (p *Project) refuseWithoutKeptVolume(one App, failure error) error {
 	for _, volume := range p.existing.Volumes {
-		isItsFolder := func(at string) bool { return namedvolume.AnonymousName(one.ID, at) == path.Base(volume.ID) }
-		if len(volume.Apps) == 0 && mayBeAnonymous(volume.ID, one.ID) && !slices.ContainsFunc(anonymousPaths(one.Fields), isItsFolder) {
+		if len(volume.Apps) == 0 && anonymous.Lacks(one.ID, one.Fields, volume.ID) {
 			return Refusal{fmt.Errorf("%s: %s would start without the volume %s; make its image available, or list the volume's folder in "+
 				"the service's volumes. Failed to look up the image: %w", one.place(), one.ID, volume.ID, failure)}
 		}
 	}
 	return nil
-}
-
-var checksumSuffix = pattern.Of(`-[0-9a-f]{8}$`)
-
-// mayBeAnonymous reports whether an absolute name has the form of an app's anonymous volume for some folder.
-func mayBeAnonymous(name, app string) bool {
-	// The names of all folders begin like that of /x, whose last letter is missing only if the name was shortened.
-	prefix := strings.TrimSuffix(checksumSuffix().ReplaceAllString(namedvolume.AnonymousName(app, "/x"), ""), "x")
-	return path.Dir(name) == path.Dir(app) && strings.HasPrefix(path.Base(name), prefix) && checksumSuffix().MatchString(name)
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/troupe-project/troupe/cmd/internal/document"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -32,31 +31,6 @@ func count(n int, what string) string {
 		return "1 " + what
 	}
 	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// unmounted returns those of an image's paths that are in no volume or tmpfs of an app.
-func unmounted(app object, paths []string) (found []string) {
-	var targets []string
-	for _, volume := range listAt(app, "container", "volumes") {
-		target, _ := field(volume, "containerPath").(string)
-		targets = append(targets, target)
-	}
-	for _, parameter := range listAt(app, "container", "docker", "parameters") {
-		value, _ := field(parameter, "value").(string)
-		switch key, parts := field(parameter, "key"), strings.Split(value, ":"); {
-		case key == "tmpfs":
-			targets = append(targets, parts[0])
-		case key == "volume" && len(parts) > 1:
-			targets = append(targets, parts[1])
-		}
-	}
-	for _, at := range paths {
-		at = path.Join("/", at)
-		if at != "/" && !slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(at+"/", path.Clean(target)+"/") }) {
-			found = append(found, at)
-		}
-	}
-	return found
 }
 
 // Writes reports whether a service can write to files that outlive its tasks.
