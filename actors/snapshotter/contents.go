@@ -27,9 +27,13 @@ const (
 )
 
 func troubleOf(v *snapshots.Volume, kind string, severity trouble.Severity) *trouble.Trouble {
-	return &trouble.Trouble{
-		Kind: kind, Severity: severity, Volume: v.Name, Affected: []string{"volume " + v.Name}, AffectedCount: 1, Group: groupOf(v.Name), Observer: kinds.Snapshotter,
+	t := &trouble.Trouble{
+		Kind: kind, Severity: severity, Volume: v.Name, Affected: []string{nounOf(v)}, AffectedCount: 1, Observer: kinds.Snapshotter,
 	}
+	if !isHostPath(v) {
+		t.Group = groupOf(v.Name)
+	}
+	return t
 }
 
 // groupOf returns the group for the problem of a volume or an app; empty at the top level.
@@ -62,9 +66,9 @@ func (s *Snapshotter) shrinkingTrouble(v *snapshots.Volume, series []*snapshots.
 		return nil
 	}
 	t.Since, t.Next = float64(since), "troupe snapshot list "+v.Name
-	t.Text = fmt.Sprintf("volume %s has shrunk from %s to %s. The last snapshot with the data is from %s; `troupe volume restore %[1]s --snapshot=%[5]s` "+
-		"restores it. If the files were removed on purpose, run `troupe snapshot accept %[1]s`",
-		v.Name, units.FormatSize(before.Bytes), units.FormatSize(latest.Bytes), format(before.Time), before.Id)
+	t.Text = fmt.Sprintf("%s has shrunk from %s to %s. The last snapshot with the data is from %s; `%s` "+
+		"restores it. If the files were removed on purpose, run `troupe snapshot accept %s`",
+		nounOf(v), units.FormatSize(before.Bytes), units.FormatSize(latest.Bytes), format(before.Time), before.RestoreCommand(), v.Name)
 	return t
 }
 
@@ -81,7 +85,8 @@ func (s *Snapshotter) mayBeRollingBack() bool {
 // followRollback records the end of a rollback. The operator can then return to the replaced generations. The survey has no volumes
 // until Marathon and the agents have registered.
 func (s *Snapshotter) followRollback(ctx actors.Context) {
-	if recovery := s.storage.record.Recovery; len(recovery.GetOutdated()) > 0 && s.settings().Secret != "" && len(s.survey.Volumes) > 0 &&
+	hasVolumes := len(s.survey.Volumes) > 0 && !isHostPath(s.survey.Volumes[0]) // The host paths come last.
+	if recovery := s.storage.record.Recovery; len(recovery.GetOutdated()) > 0 && s.settings().Secret != "" && hasVolumes &&
 		!slices.ContainsFunc(s.survey.Volumes, s.isOutdated) {
 		recovery.Outdated = nil
 		s.store(ctx)
@@ -113,7 +118,7 @@ func (s *Snapshotter) hostPathTroubles(now time.Time) (found []*trouble.Trouble)
 		found = append(found, &trouble.Trouble{
 			Kind: "host_path_unrestored", Severity: trouble.Severity_NOTICE, Since: float64(recovery.Began), Next: "troupe app show " + one.App,
 			Affected: []string{"app " + one.App}, AffectedCount: 1, Group: groupOf(one.App),
-			Text: fmt.Sprintf("`troupe restore --kit` hasn't restored the host path %s of app %s; on a new host, the app lacks those files unless you have copied them",
+			Text: fmt.Sprintf("`troupe restore --kit` hasn't restored the host path %s of app %s; on a new host, the app lacks those files until you restore them with `troupe snapshot restore`",
 				one.Path, one.App),
 		})
 	}

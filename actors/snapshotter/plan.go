@@ -82,7 +82,8 @@ func (s *Snapshotter) together(first *snapshots.Volume) []string {
 	for grown := !first.Policy.GetLive(); grown; {
 		grown = false
 		for _, v := range s.survey.Volumes {
-			shares := v.Member == first.Member && slices.ContainsFunc(v.Apps, func(app string) bool { return slices.Contains(apps, app) })
+			isAlike := v.Member == first.Member && isHostPath(v) == isHostPath(first)
+			shares := isAlike && slices.ContainsFunc(v.Apps, func(app string) bool { return slices.Contains(apps, app) })
 			if shares && !slices.Contains(names, v.Name) && !v.Policy.GetLive() && !v.Policy.GetOff() && !v.Unused && v.Agent.GetId() == first.Agent.GetId() {
 				names, apps, grown = append(names, v.Name), append(apps, v.Apps...), true
 			}

@@ -26,9 +26,10 @@ type job struct {
 	stateRetried bool
 	// listed means that this removal has started a list, and that no other job has started since; see awaitsList.
 	listed bool
-	// agent and persistenceID are the destination of a restore.
+	// agent and persistenceID are the destination of a restore. For a host path, the latter is the PathName of folder.
 	agent         *snapshots.Agent
 	persistenceID string
+	folder        string
 
 	// sent is nil while the job waits. startSerial is the highest serial number at its start, and started the uptime.
 	sent        *snapshots.Job
@@ -109,7 +110,7 @@ func (s *Snapshotter) dispatch(ctx actors.Context, justSurveyed bool) {
 	for _, j := range slices.Clone(s.jobs) {
 		if j.isRestore() && j.sent == nil &&
 			s.countRunning(func(other *job) bool { return other.agent.GetId() == j.agent.Id }) < maxRestores {
-			s.start(ctx, j, &snapshots.Job{Agent: j.agent, PersistenceId: j.persistenceID, Snapshots: j.snapshots})
+			s.start(ctx, j, &snapshots.Job{Agent: j.agent, PersistenceId: j.persistenceID, Folder: j.folder, Snapshots: j.snapshots})
 		}
 	}
 	for i := 0; i < len(s.jobs); i++ {
@@ -222,6 +223,7 @@ func (s *Snapshotter) prepareVolumes(ctx actors.Context, j *job) (order *snapsho
 		mark := s.newMark(ctx, j, v.Agent)
 		mark.Volume, mark.Generation, mark.PersistenceId, mark.Size, mark.Apps = v.Name, v.Generation, v.PersistenceId, v.Size, v.Apps
 		mark.Live, mark.Keep, mark.State, mark.Behind = first.Policy.GetLive(), ownRetention(v, latest[v.Name]), latest[""].GetId(), v.Behind
+		mark.Path, order.Containers = v.Path, append(order.Containers, v.Containers...)
 		if len(volumes) > 1 {
 			mark.Together = j.volumes
 		}

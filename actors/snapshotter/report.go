@@ -27,7 +27,9 @@ func format(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(ti
 // report sends the problems and the latest snapshots to the runner.
 func (s *Snapshotter) report(ctx actors.Context) {
 	report := &snapshots.Report{Settings: s.settings()}
-	if report.Settings != nil {
+	if s.isUndecided() {
+		report.Troubles, report.Incomplete = s.reminder.troubles(), !s.reminder.isComplete
+	} else if report.Settings != nil {
 		latest, series := s.catalog.latest(s.settings(), ctx.Now()), s.catalog.series(s.settings(), ctx.Now())
 		report.Incomplete = s.catalog.listed == 0 || s.survey == nil || s.survey.Error != ""
 		report.Troubles = append(s.repositoryTroubles(ctx.Now()), s.hostPathTroubles(ctx.Now())...)
@@ -38,7 +40,10 @@ func (s *Snapshotter) report(ctx actors.Context) {
 			if latest[v.Name] != nil {
 				report.Latest = append(report.Latest, latest[v.Name])
 			}
-			for _, t := range []*trouble.Trouble{s.volumeTrouble(v, latest[v.Name], ctx.Now()), s.shrinkingTrouble(v, series[v.Name], ctx.Now()), s.rollbackTrouble(v)} {
+			for _, t := range []*trouble.Trouble{
+				s.volumeTrouble(v, latest[v.Name], ctx.Now()), s.shrinkingTrouble(v, series[v.Name], ctx.Now()), s.rollbackTrouble(v),
+				s.gapTrouble(v, latest[v.Name]),
+			} {
 				if t != nil {
 					report.Troubles = append(report.Troubles, t)
 				}
@@ -62,12 +67,13 @@ func (s *Snapshotter) volumeTrouble(v *snapshots.Volume, latest *snapshots.Snaps
 	if s.hasJob(v.Name) {
 		limit = longJob
 	}
+	isNewPath := isHostPath(v) && latest == nil && s.uptime < limit // After an upgrade, its tasks are older than its schedule.
 	switch f := s.failures.Get(v.Name); {
 	case f != nil:
-		t.Kind, t.Since, t.Text = "snapshot_failed", float64(f.since), fmt.Sprintf("the snapshot of volume %s has failed, and %s: %s", v.Name, last, f.text)
-	case now.Sub(due) >= limit && s.uptime >= 2*settleTime:
+		t.Kind, t.Since, t.Text = "snapshot_failed", float64(f.since), fmt.Sprintf("the snapshot of %s has failed, and %s: %s", nounOf(v), last, f.text)
+	case now.Sub(due) >= limit && s.uptime >= 2*settleTime && !isNewPath:
 		t.Kind, t.Since = "snapshot_overdue", float64(due.Unix())
-		t.Text = fmt.Sprintf("the snapshot of volume %s is overdue, and %s: %s", v.Name, last, cmp.Or(v.Problem, "its job hasn't finished"))
+		t.Text = fmt.Sprintf("the snapshot of %s is overdue, and %s: %s", nounOf(v), last, cmp.Or(v.Problem, "its job hasn't finished"))
 	default:
 		return nil
 	}

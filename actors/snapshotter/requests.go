@@ -29,8 +29,9 @@ const (
 	// maxManual limits the snapshots of one volume that never expire.
 	maxManual = 100
 	// maxRequests limits the waiting requests.
-	maxRequests = 1000
-	readOnly    = "this cluster is a drill, which only reads its repository"
+	maxRequests   = 1000
+	readOnly      = "this cluster is a drill, which only reads its repository"
+	tooManyManual = "the %s has %d requested snapshots, which never expire; remove one with `troupe snapshot delete`"
 )
 
 func refuse(status uint32, format string, args ...any) *snapshots.Outcome {
@@ -112,20 +113,35 @@ func (s *Snapshotter) create(ctx actors.Context, id uint64, msg *snapshots.Creat
 		return s.createAll(id, !msg.Expire)
 	case s.survey.Error != "":
 		return refuse(statusUnavailable, "%s", s.survey.Error)
+	case v == nil && snapshots.IsPathName(msg.Volume):
+		return refuse(statusNotFound, "no app or job is known to write to %s; `troupe snapshot list` shows the saved host paths", msg.Volume)
 	case v == nil:
 		return refuse(statusNotFound, "the volume %s doesn't exist; `troupe volume list` shows all", msg.Volume)
-	case v.Unused:
-		return refuse(statusConflict, "the volume %s has no files, because no task has used it yet", v.Name)
+	case v.Unused && len(s.pathsOf(v)) == 0:
+		return refuse(statusConflict, "the %s has no files, because no task has used it yet", nounOf(v))
 	case v.Problem != "":
 		return refuse(statusConflict, "%s", v.Problem)
 	case slices.ContainsFunc(s.jobs, func(j *job) bool { return j.request != 0 && slices.Contains(j.volumes, v.Name) }):
 		return refuse(statusConflict, "a requested snapshot of %s is under way; wait until `troupe snapshot list` shows it", v.Name)
 	case !msg.Expire && s.countManual(v.Name) >= maxManual:
-		return refuse(statusConflict, "the volume %s has %d requested snapshots, which never expire; remove one with `troupe snapshot delete`", v.Name, maxManual)
+		return refuse(statusConflict, tooManyManual, nounOf(v), maxManual)
 	default:
-		s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, request: id, manual: !msg.Expire, volumes: s.together(v)})
-		return &snapshots.Outcome{}
+		return s.createWithPaths(id, !msg.Expire, v)
 	}
+}
+
+// createWithPaths saves a volume, and the host paths of its apps. The volume that keeps a Compose service on its host has no files.
+func (s *Snapshotter) createWithPaths(id uint64, manual bool, v *snapshots.Volume) *snapshots.Outcome {
+	paths := s.pathsOf(v)
+	for _, one := range paths {
+		if manual && s.countManual(one.Name) >= maxManual {
+			return refuse(statusConflict, tooManyManual, nounOf(one), maxManual)
+		}
+	}
+	if !v.Unused {
+		s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, request: id, manual: manual, volumes: s.together(v)})
+	}
+	return &snapshots.Outcome{Skipped: s.saveEach(id, manual, paths)}
 }
 
 func (s *Snapshotter) createAll(id uint64, manual bool) *snapshots.Outcome {
@@ -134,20 +150,28 @@ func (s *Snapshotter) createAll(id uint64, manual bool) *snapshots.Outcome {
 		outcome.Status, outcome.Error = statusUnavailable, s.survey.Error
 	}
 	s.enqueue(&job{kind: snapshots.Job_SAVE_STATE, request: id, manual: manual})
+	outcome.Skipped = s.saveEach(id, manual, s.survey.Volumes)
+	return outcome
+}
+
+// saveEach adds the jobs of a request for volumes. It returns those that it leaves out.
+func (s *Snapshotter) saveEach(id uint64, manual bool, volumes []*snapshots.Volume) (skipped []*snapshots.Failure) {
 	var planned []string
-	for _, v := range s.survey.Volumes {
+	for _, v := range volumes {
 		switch {
+		case v.Unused && isHostPath(v):
+			skipped = append(skipped, &snapshots.Failure{Volume: "host path " + v.Path, Error: "no task is known to have written to it"})
 		case v.Unused:
-			outcome.Skipped = append(outcome.Skipped, &snapshots.Failure{Volume: v.Name, Error: "no task has used it yet"})
+			skipped = append(skipped, &snapshots.Failure{Volume: v.Name, Error: "no task has used it yet"})
 		case v.Policy.GetOff():
-			outcome.Skipped = append(outcome.Skipped, &snapshots.Failure{Volume: v.Name, Error: "its backup is off"})
+			skipped = append(skipped, &snapshots.Failure{Volume: v.Name, Error: "its backup is off"})
 		case !slices.Contains(planned, v.Name):
 			names := s.together(v)
 			planned = append(planned, names...)
 			s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, request: id, manual: manual, volumes: names})
 		}
 	}
-	return outcome
+	return skipped
 }
 
 func (s *Snapshotter) countManual(volume string) (count int) {
@@ -168,7 +192,10 @@ func (s *Snapshotter) restore(id uint64, msg *snapshots.RestoreSnapshot) *snapsh
 	if msg.Verify {
 		kind = snapshots.Job_VERIFY
 	}
-	s.enqueue(&job{kind: kind, request: id, snapshots: []*snapshots.Snapshot{one}, agent: msg.Agent, persistenceID: msg.PersistenceId})
+	s.enqueue(&job{
+		kind: kind, request: id, snapshots: []*snapshots.Snapshot{one},
+		agent: msg.Agent, persistenceID: msg.PersistenceId, folder: msg.Folder,
+	})
 	return &snapshots.Outcome{}
 }
 

@@ -1,5 +1,5 @@
-// Package snapshotter contains the actor of a leading master that decides when volumes and the masters' state are saved, and
-// which snapshots are removed.
+// Package snapshotter contains the actor of a leading master that decides when volumes, host paths and the masters' state are
+// saved, and which snapshots are removed.
 //
 // The repository is the truth. The snapshotter reads its snapshots at the start of a term, and compares them with the schedules
 // (plan.go). The registry contains only the settings, and the times of the last prune and check (storage.go). Work waits in one
@@ -44,10 +44,12 @@ type Snapshotter struct {
 
 	// uptime is the sum of all intervals between ticks. It grows only after a setup.
 	uptime time.Duration
-	// survey is the last response of the runner; nil before the first one.
+	// survey is the last response of the runner, with the host paths among its volumes; nil before the first one.
 	survey *snapshots.Surveyed
 	// surveyFailed is the time since 1970 from which the volumes are unknown; 0 if they are known.
 	surveyFailed int64
+
+	reminder reminder
 
 	catalog catalog
 	// adopted means that a setup in this term has chosen the repository, which hasn't been read since.
@@ -90,6 +92,10 @@ func (s *Snapshotter) Receive(ctx actors.Context, msg actors.Message) {
 		s.recordStored(ctx, msg)
 	case *snapshots.TickDue:
 		s.tick(ctx)
+	case *snapshots.ReminderDue:
+		s.remind(ctx)
+	case *snapshots.Decline:
+		s.decline(ctx)
 	case *snapshots.Surveyed:
 		s.surveyed(ctx, msg)
 	case *snapshots.JobFinished:
@@ -131,6 +137,10 @@ func (s *Snapshotter) tick(ctx actors.Context) {
 
 func (s *Snapshotter) surveyed(ctx actors.Context, survey *snapshots.Surveyed) {
 	if s.settings() == nil {
+		former := s.reminder
+		if s.reminder.takeSurvey(survey, ctx.Now()); s.reminder != former {
+			s.report(ctx)
+		}
 		return
 	}
 	s.takeSurvey(ctx, survey)
@@ -141,7 +151,7 @@ func (s *Snapshotter) surveyed(ctx actors.Context, survey *snapshots.Surveyed) {
 }
 
 func (s *Snapshotter) takeSurvey(ctx actors.Context, survey *snapshots.Surveyed) {
-	if s.survey = survey; survey.Error == "" {
+	if s.survey = s.withPaths(survey); survey.Error == "" {
 		s.surveyFailed = 0
 	} else if s.surveyFailed == 0 {
 		s.surveyFailed = ctx.Now().Unix()
@@ -153,7 +163,7 @@ func (s *Snapshotter) status() *snapshots.Status {
 		return &snapshots.Status{Error: calls.NotLoaded}
 	}
 	status := &snapshots.Status{Settings: s.settings(), Snapshots: s.catalog.snapshots, Listed: s.catalog.listed, Checked: s.storage.record.Checked}
-	status.Damaged = s.storage.record.Damage != ""
+	status.Damaged, status.Declined = s.storage.record.Damage != "", s.storage.record.Declined
 	if f := s.failures.Get(subjectList); f != nil {
 		status.Problem = f.text
 	} else if s.survey != nil && len(s.survey.Agents) == 0 && s.uptime >= settleTime {

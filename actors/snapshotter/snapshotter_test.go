@@ -40,6 +40,9 @@ type world struct {
 	bytes int64
 	// members are further volumes.
 	members []*snapshots.Volume
+	// paths are the host paths, and created is the time of the creation of /shop/data and /shop/wal.
+	paths   []*snapshots.Volume
+	created int64
 	// broken is an agent without volumes whose snapshots of the state fail.
 	broken []*snapshots.Agent
 }
@@ -67,8 +70,9 @@ func (w *world) handle(effects actortest.Effects) {
 			w.send(&local.RegistryOperationApplied{})
 		case *snapshots.Survey:
 			agent := &snapshots.Agent{Id: "a", Host: "host1"}
-			w.send(&snapshots.Surveyed{Agents: append(w.broken, agent), Volumes: append([]*snapshots.Volume{
-				{Name: "/shop/data", PersistenceId: w.generation, Agent: agent, Apps: []string{"/shop/db"}}, {Name: "/shop/wal", Agent: agent, Apps: []string{"/shop/db"}},
+			w.send(&snapshots.Surveyed{Agents: append(w.broken, agent), Paths: w.paths, Volumes: append([]*snapshots.Volume{
+				{Name: "/shop/data", PersistenceId: w.generation, Agent: agent, Apps: []string{"/shop/db"}, Created: w.created},
+				{Name: "/shop/wal", Agent: agent, Apps: []string{"/shop/db"}, Created: w.created},
 				{Name: "/shop/cache", Agent: agent, Policy: &snapshots.Policy{Off: true}},
 			}, w.members...)})
 		case *snapshots.Report:

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// storage contains the registry's entry. A cluster without a setup has none.
+// storage contains the registry's entry. A cluster has none until snapshots are set up or declined.
 type storage struct {
 	loaded bool
 	record *snapshots.Record
@@ -60,8 +60,11 @@ func (s *Snapshotter) recordFetched(ctx actors.Context, fetched *local.EntriesFe
 			for _, one := range s.storage.record.Failures {
 				s.failures.Set(one.Subject, &failure{text: one.Error, since: one.Since, last: one.Since})
 			}
+		}
+		if s.settings() != nil {
 			s.tick(ctx)
 		}
+		s.remind(ctx)
 		s.report(ctx)
 	}
 }

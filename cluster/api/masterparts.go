@@ -52,7 +52,7 @@ func (m *Master) connectParts() {
 	}
 	m.snapshots = snapshotapi.New(snapshotapi.Config{
 		View: m.view, Messenger: c.Messenger, Snapshotter: c.Snapshotter, Agents: m.toAgents, Services: m.services, Secrets: m.secrets, Images: c.Images,
-		CopyState: m.copyState, Principal: c.Principal,
+		CopyState: m.copyState, Principal: c.Principal, Versions: c.Versions,
 	})
 	why := &explain.Explainer{
 		View: m.view, Messenger: c.Messenger, Allocator: c.Allocator, MaxExecutors: c.MaxExecutors,

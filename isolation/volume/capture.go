@@ -48,11 +48,14 @@ type Moment struct {
 	// Pause is 0 if no task was paused.
 	Pause   time.Duration
 	Volumes []Captured
+	// Live means that the files are provided in place. LiveReason is set if CaptureOptions.Live didn't ask for that.
+	Live       bool
+	LiveReason string
 }
 
 // Captured is a volume in a Moment.
 type Captured struct {
-	// ID is the persistence ID.
+	// ID is the persistence ID, or the path of the host.
 	ID    string
 	Label namedvolume.Label
 	// Files is the directory with its files.
@@ -63,6 +66,8 @@ type Captured struct {
 	Size int64
 	// Versions is empty with CaptureOptions.Live.
 	Versions Versions
+	// Omitted contains the paths below a host path that are on other file systems.
+	Omitted []string
 }
 
 // Capture calls use with the files that named volumes had at one moment, in the order of their persistence IDs in ids. It pauses the
@@ -72,13 +77,24 @@ func (m *Mounts) Capture(ctx context.Context, ids []string, options CaptureOptio
 	if err != nil {
 		return err
 	}
-	if options.Live {
+	if moment.Live = options.Live; moment.Live {
 		if err := use(ctx, moment); err != nil {
 			return err
 		}
 		_, err := m.findFiles(ctx, ids) // A volume may have been deleted meanwhile.
 		return err
 	}
+	return m.withCopy(ctx, func(ctx context.Context, directory string) error {
+		return m.copyMoment(ctx, moment, directory, options.pauseLimit())
+	}, func(ctx context.Context) error { return use(ctx, moment) })
+}
+
+func (o CaptureOptions) pauseLimit() time.Duration {
+	return min(cmp.Or(o.MaxPause, namedvolume.DefaultPause), namedvolume.LongestPause)
+}
+
+// withCopy calls fill with a new directory, and then use. It watches the free space meanwhile, and removes the directory afterwards.
+func (m *Mounts) withCopy(ctx context.Context, fill func(context.Context, string) error, use func(context.Context) error) error {
 	if err := cmp.Or(os.MkdirAll(filepath.Dir(m.CopiesDir), 0o755), os.MkdirAll(m.CopiesDir, 0o700)); err != nil {
 		return err
 	}
@@ -90,12 +106,12 @@ func (m *Mounts) Capture(ctx context.Context, ids []string, options CaptureOptio
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go watchSpace(ctx, directory, cancel)
-	err = m.copyMoment(ctx, moment, directory, min(cmp.Or(options.MaxPause, namedvolume.DefaultPause), namedvolume.LongestPause))
+	err = fill(ctx, directory)
 	if errors.Is(err, unix.ENOSPC) {
 		return problem{ErrSpace, "the disk has no space for a copy of the volume"}
 	}
 	if err == nil {
-		err = use(ctx, moment)
+		err = use(ctx)
 	}
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrSpace) {
 		return cause
@@ -154,12 +170,29 @@ func (m *Mounts) copyMoment(ctx context.Context, moment *Moment, directory strin
 		}
 		return nil
 	}
+	err = settle(ctx, moment, limit, pass, func(work func(context.Context) error) (time.Duration, error) {
+		return m.whilePaused(ctx, ids, limit, work)
+	})
+	if errors.Is(err, errChanged) {
+		return conflict(err.Error() + "; a process that doesn't mount the volume by its name writes to it")
+	} else if err != nil {
+		return err
+	}
+	if _, err := m.findFiles(ctx, ids); err != nil { // A volume may have been deleted meanwhile.
+		return err
+	}
+	return moment.build(ctx, mirrors)
+}
+
+// settle repeats a pass until the copies are nearly complete, and then makes the last one during a pause.
+func settle(ctx context.Context, moment *Moment, limit time.Duration, pass func(ctx context.Context, pausedAt time.Time) error,
+	whilePaused func(work func(context.Context) error) (time.Duration, error)) (err error) {
 	const attempts = 3 // A task that is just starting, or a command in it, can escape a pause.
 	for range attempts {
 		if err := catchUp(func() error { return pass(ctx, time.Time{}) }); err != nil {
 			return err
 		}
-		moment.Pause, err = m.whilePaused(ctx, ids, limit, func(ctx context.Context) error {
+		moment.Pause, err = whilePaused(func(ctx context.Context) error {
 			moment.Time = time.Now()
 			return pass(ctx, moment.Time)
 		})
@@ -167,19 +200,16 @@ func (m *Mounts) copyMoment(ctx context.Context, moment *Moment, directory strin
 			break
 		}
 	}
-	switch {
-	case errors.Is(err, errChanged):
-		return conflict(err.Error() + "; a process that doesn't mount the volume by its name writes to it")
-	case errors.Is(err, freeze.ErrLimit):
+	if errors.Is(err, freeze.ErrLimit) && !errors.Is(err, errChanged) {
 		return problem{ErrPause, fmt.Sprintf("the changed files couldn't be copied within a pause of %v", limit)}
-	case err != nil:
-		return err
 	}
-	if _, err := m.findFiles(ctx, ids); err != nil { // A volume may have been deleted meanwhile.
-		return err
-	}
+	return err
+}
+
+// build replaces the folders of the volumes by their finished copies.
+func (moment *Moment) build(ctx context.Context, mirrors []*mirror) (err error) {
 	for i := range moment.Volumes {
-		moment.Volumes[i].Versions = mirrors[i].versions(ids[i])
+		moment.Volumes[i].Versions = mirrors[i].versions(moment.Volumes[i].ID)
 		if moment.Volumes[i].Files, moment.Volumes[i].Size, err = mirrors[i].build(ctx); err != nil {
 			return err
 		}
@@ -215,8 +245,14 @@ func (m *Mounts) whilePaused(ctx context.Context, ids []string, limit time.Durat
 		}
 		maps.Copy(users, found)
 	}
+	return m.pauseContainers(ctx, slices.Sorted(maps.Keys(users)), limit, work)
+}
+
+// pauseContainers calls work while those of some containers that are running are paused.
+func (m *Mounts) pauseContainers(ctx context.Context, ids []string, limit time.Duration,
+	work func(context.Context) error) (time.Duration, error) {
 	var containers []freeze.Container
-	for _, user := range slices.Sorted(maps.Keys(users)) {
+	for _, user := range ids {
 		containers = append(containers, m.Processes(&mesos.ContainerID{Value: &user})...)
 	}
 	if len(containers) == 0 {

@@ -32,6 +32,8 @@ type mirror struct {
 	room func(size int64) error
 	// sender is set if the contents are on another host; see transfer.go.
 	sender *Sender
+	// ofHost is set for a path of the host; see hostpath.go.
+	ofHost *hostSource
 
 	files   map[inode]*mirroredFile
 	entries []entry
@@ -83,8 +85,13 @@ func (m *mirror) update(ctx context.Context, source string, pausedAt time.Time) 
 		return err
 	}
 	defer root.Close()
+	return m.passOver(root, pausedAt, func() error { return m.visitDirectory(ctx, root, ".") })
+}
+
+// passOver is update with a function that visits the entries of an open directory.
+func (m *mirror) passOver(root *os.File, pausedAt time.Time, visit func() error) error {
 	m.pass, m.pausedAt, m.entries, m.memory, m.exactTimes = m.pass+1, pausedAt, m.entries[:0], 0, hasExactTimes(root)
-	if err := m.visitDirectory(ctx, root, "."); err != nil || m.isLast() {
+	if err := visit(); err != nil || m.isLast() {
 		return err
 	}
 	for key, file := range m.files {
@@ -139,6 +146,7 @@ func (m *mirror) visit(ctx context.Context, parent int, base, name string) error
 	found := entry{name: name}
 	switch kind := stat.Mode & unix.S_IFMT; {
 	case err != nil:
+	case kind == unix.S_IFDIR && m.ofHost.omits(name, &stat):
 	case kind == unix.S_IFDIR:
 		var directory *os.File
 		if directory, err = openEntry(parent, base, &stat); err == nil {

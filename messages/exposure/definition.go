@@ -2,12 +2,15 @@ package exposure
 
 import (
 	"cmp"
+	"path"
+	"slices"
 
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -38,6 +41,12 @@ func (d *draft) references() *references.Definition {
 	for _, image := range append([]string{d.image}, d.mountedImages...) {
 		if images.IsPushed(image) {
 			found.Images = append(found.Images, image)
+		}
+	}
+	for _, volume := range d.hostPaths {
+		written := namedvolume.WrittenHostPath(volume.GetHostPath(), volume.GetMode().String())
+		if path.IsAbs(written) && !slices.Contains(found.HostPaths, written) {
+			found.HostPaths = append(found.HostPaths, written)
 		}
 	}
 	docker := &mesos.ContainerInfo_DockerInfo{Image: &d.image, Privileged: &d.privileged, Parameters: d.parameters}

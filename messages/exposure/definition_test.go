@@ -16,3 +16,14 @@ func TestImagesOfJob(t *testing.T) {
 		}
 	}
 }
+
+// Snapshots contain the paths of the host at which a definition keeps data.
+func TestHostPathsOfJob(t *testing.T) {
+	container := &chronos.Container{}
+	for _, mount := range [][2]string{{"/srv/a/", "RW"}, {"/srv/a", ""}, {"/srv/b", "RO"}, {"/dev/fuse", "RW"}, {"/", "RW"}, {"relative", "RW"}} {
+		container.Volumes = append(container.Volumes, &chronos.Volume{HostPath: mount[0], Mode: mount[1]})
+	}
+	if found := ReferencesOfJob(&chronos.Job{Name: "dump", Container: container}); found.IsEmpty() || !slices.Equal(found.HostPaths, []string{"/srv/a"}) {
+		t.Errorf("got %v", found)
+	}
+}

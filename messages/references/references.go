@@ -18,7 +18,8 @@ const KeyPrefix = "reference/"
 // IsEmpty reports whether a definition refers to nothing.
 func (d *Definition) IsEmpty() bool {
 	images := len(d.GetImages()) + len(d.GetCachedImages()) + len(d.GetEarlierVersions())
-	return images+len(d.GetSecrets())+len(d.GetVolumes())+len(d.GetPrepared()) == 0 && d.GetSet() == nil && d.GetRevision() == nil
+	data := len(d.GetVolumes()) + len(d.GetHostPaths())
+	return images+data+len(d.GetSecrets())+len(d.GetPrepared()) == 0 && d.GetSet() == nil && d.GetRevision() == nil
 }
 
 // AllImages returns the images of a definition and of its earlier versions.

@@ -98,7 +98,9 @@ type Definition struct {
 	// The keys of the revisions whose prepared secrets its tasks may need.
 	Prepared []string `protobuf:"bytes,21,rep,name=prepared" json:"prepared,omitempty"`
 	// Images of any registry that agents remove last from their disks, like those in `images`. They don't keep an image on the masters.
-	CachedImages  []string `protobuf:"bytes,22,rep,name=cached_images,json=cachedImages" json:"cached_images,omitempty"`
+	CachedImages []string `protobuf:"bytes,22,rep,name=cached_images,json=cachedImages" json:"cached_images,omitempty"`
+	// Absolute paths of the host to which its tasks write. Snapshots contain them, on the hosts where the framework's tasks mount them.
+	HostPaths     []string `protobuf:"bytes,23,rep,name=host_paths,json=hostPaths" json:"host_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +215,13 @@ func (x *Definition) GetPrepared() []string {
 func (x *Definition) GetCachedImages() []string {
 	if x != nil {
 		return x.CachedImages
+	}
+	return nil
+}
+
+func (x *Definition) GetHostPaths() []string {
+	if x != nil {
+		return x.HostPaths
 	}
 	return nil
 }
@@ -696,7 +705,7 @@ var File_references_references_proto protoreflect.FileDescriptor
 
 const file_references_references_proto_rawDesc = "" +
 	"\n" +
-	"\x1breferences/references.proto\x12\x11troupe.references\"\xb7\x03\n" +
+	"\x1breferences/references.proto\x12\x11troupe.references\"\xd6\x03\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
@@ -711,7 +720,9 @@ const file_references_references_proto_rawDesc = "" +
 	"\x03set\x18\t \x01(\v2\x16.troupe.references.SetR\x03set\x127\n" +
 	"\brevision\x18\x14 \x01(\v2\x1b.troupe.references.RevisionR\brevision\x12\x1a\n" +
 	"\bprepared\x18\x15 \x03(\tR\bprepared\x12#\n" +
-	"\rcached_images\x18\x16 \x03(\tR\fcachedImages\"R\n" +
+	"\rcached_images\x18\x16 \x03(\tR\fcachedImages\x12\x1d\n" +
+	"\n" +
+	"host_paths\x18\x17 \x03(\tR\thostPaths\"R\n" +
 	"\bRevision\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x1c\n" +

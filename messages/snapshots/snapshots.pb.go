@@ -92,7 +92,7 @@ func (x Job_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Job_Kind.Descriptor instead.
 func (Job_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16, 0}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type SnapshotterConfig struct {
@@ -250,7 +250,9 @@ type Record struct {
 	// For each volume, its last snapshot at the time of an AcceptVolume. Only volume, persistence_id, time and bytes are set.
 	Accepted []*Snapshot `protobuf:"bytes,10,rep,name=accepted" json:"accepted,omitempty"`
 	// What has failed and not succeeded since. The next leading master continues to report it.
-	Failures      []*FailingJob `protobuf:"bytes,11,rep,name=failures" json:"failures,omitempty"`
+	Failures []*FailingJob `protobuf:"bytes,11,rep,name=failures" json:"failures,omitempty"`
+	// An admin has decided against a setup.
+	Declined      bool `protobuf:"varint,12,opt,name=declined" json:"declined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,13 @@ func (x *Record) GetFailures() []*FailingJob {
 		return x.Failures
 	}
 	return nil
+}
+
+func (x *Record) GetDeclined() bool {
+	if x != nil {
+		return x.Declined
+	}
+	return false
 }
 
 type FailingJob struct {
@@ -578,6 +587,9 @@ type Settings struct {
 	AppendOnly bool `protobuf:"varint,4,opt,name=append_only,json=appendOnly" json:"append_only,omitempty"`
 	// Nothing is written to the repository.
 	ReadOnly bool `protobuf:"varint,5,opt,name=read_only,json=readOnly" json:"read_only,omitempty"`
+	// Host paths that aren't saved, and those that are read in place. Each also stands for the paths below it.
+	SkippedPaths []string `protobuf:"bytes,9,rep,name=skipped_paths,json=skippedPaths" json:"skipped_paths,omitempty"`
+	LivePaths    []string `protobuf:"bytes,10,rep,name=live_paths,json=livePaths" json:"live_paths,omitempty"`
 	// Name of the secret that contains the Target. It is empty until `troupe restore --kit` has stored the target of its kit.
 	Secret string `protobuf:"bytes,6,opt,name=secret" json:"secret,omitempty"`
 	// Identifies this cluster in its snapshots. A later snapshot than `since` with another owner shows that another cluster
@@ -651,6 +663,20 @@ func (x *Settings) GetReadOnly() bool {
 		return x.ReadOnly
 	}
 	return false
+}
+
+func (x *Settings) GetSkippedPaths() []string {
+	if x != nil {
+		return x.SkippedPaths
+	}
+	return nil
+}
+
+func (x *Settings) GetLivePaths() []string {
+	if x != nil {
+		return x.LivePaths
+	}
+	return nil
 }
 
 func (x *Settings) GetSecret() string {
@@ -829,7 +855,7 @@ type Snapshot struct {
 	Id string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	// Random. It is a tag of both the snapshot and its mark.
 	Key string `protobuf:"bytes,2,opt,name=key" json:"key,omitempty"`
-	// Absolute name; empty for the state of the masters.
+	// Absolute name; HOST:PATH for a host path; empty for the state of the masters.
 	Volume        string `protobuf:"bytes,3,opt,name=volume" json:"volume,omitempty"`
 	Generation    int32  `protobuf:"varint,4,opt,name=generation" json:"generation,omitempty"`
 	PersistenceId string `protobuf:"bytes,5,opt,name=persistence_id,json=persistenceId" json:"persistence_id,omitempty"`
@@ -868,6 +894,11 @@ type Snapshot struct {
 	// For the state: the numbers of pushed images that it contains, and of those that couldn't be saved.
 	Images        int32 `protobuf:"varint,30,opt,name=images" json:"images,omitempty"`
 	MissingImages int32 `protobuf:"varint,31,opt,name=missing_images,json=missingImages" json:"missing_images,omitempty"`
+	// Only for a host path: that path, and those below it that the snapshot lacks, because they are on other file systems.
+	Path    string   `protobuf:"bytes,40,opt,name=path" json:"path,omitempty"`
+	Omitted []string `protobuf:"bytes,41,rep,name=omitted" json:"omitted,omitempty"`
+	// Why the host path was read in place, although its policy asks for a pause.
+	LiveReason    string `protobuf:"bytes,42,opt,name=live_reason,json=liveReason" json:"live_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1084,6 +1115,27 @@ func (x *Snapshot) GetMissingImages() int32 {
 	return 0
 }
 
+func (x *Snapshot) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Snapshot) GetOmitted() []string {
+	if x != nil {
+		return x.Omitted
+	}
+	return nil
+}
+
+func (x *Snapshot) GetLiveReason() string {
+	if x != nil {
+		return x.LiveReason
+	}
+	return ""
+}
+
 type LoadDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1156,16 +1208,54 @@ func (*TickDue) Descriptor() ([]byte, []int) {
 	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
+type ReminderDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReminderDue) Reset() {
+	*x = ReminderDue{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReminderDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReminderDue) ProtoMessage() {}
+
+func (x *ReminderDue) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReminderDue.ProtoReflect.Descriptor instead.
+func (*ReminderDue) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
+}
+
 // Response: Surveyed.
 type Survey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Snapshots aren't set up, so the services are queried only if an agent has a volume.
+	BeforeSetup   bool `protobuf:"varint,1,opt,name=before_setup,json=beforeSetup" json:"before_setup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1267,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1280,14 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Survey) GetBeforeSetup() bool {
+	if x != nil {
+		return x.BeforeSetup
+	}
+	return false
 }
 
 type Surveyed struct {
@@ -1200,14 +1297,16 @@ type Surveyed struct {
 	// The current generations, ordered by name.
 	Volumes []*Volume `protobuf:"bytes,2,rep,name=volumes" json:"volumes,omitempty"`
 	// Why the volumes are unknown.
-	Error         string `protobuf:"bytes,3,opt,name=error" json:"error,omitempty"`
+	Error string `protobuf:"bytes,3,opt,name=error" json:"error,omitempty"`
+	// The host paths to which definitions write, with an entry for each host. A path whose host is unknown has no agent and no name.
+	Paths         []*Volume `protobuf:"bytes,4,rep,name=paths" json:"paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Surveyed) Reset() {
 	*x = Surveyed{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1318,7 @@ func (x *Surveyed) String() string {
 func (*Surveyed) ProtoMessage() {}
 
 func (x *Surveyed) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1331,7 @@ func (x *Surveyed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Surveyed.ProtoReflect.Descriptor instead.
 func (*Surveyed) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Surveyed) GetAgents() []*Agent {
@@ -1256,6 +1355,13 @@ func (x *Surveyed) GetError() string {
 	return ""
 }
 
+func (x *Surveyed) GetPaths() []*Volume {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 type Agent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -1266,7 +1372,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1384,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1397,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Agent) GetId() string {
@@ -1308,6 +1414,7 @@ func (x *Agent) GetHost() string {
 	return ""
 }
 
+// A named volume, or a path on one host. The name and the persistence ID of the latter are HOST:PATH.
 type Volume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
@@ -1327,15 +1434,18 @@ type Volume struct {
 	// It is being moved to another host, so its jobs wait.
 	Moving bool `protobuf:"varint,50,opt,name=moving" json:"moving,omitempty"`
 	// Only for the volumes of members: the name of the member, and whether it may lack data that another one has.
-	Member        string `protobuf:"bytes,11,opt,name=member" json:"member,omitempty"`
-	Behind        bool   `protobuf:"varint,12,opt,name=behind" json:"behind,omitempty"`
+	Member string `protobuf:"bytes,11,opt,name=member" json:"member,omitempty"`
+	Behind bool   `protobuf:"varint,12,opt,name=behind" json:"behind,omitempty"`
+	// Only for a host path: that path, and the outermost containers that can write to it.
+	Path          string   `protobuf:"bytes,13,opt,name=path" json:"path,omitempty"`
+	Containers    []string `protobuf:"bytes,14,rep,name=containers" json:"containers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1457,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1470,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Volume) GetName() string {
@@ -1454,6 +1564,20 @@ func (x *Volume) GetBehind() bool {
 	return false
 }
 
+func (x *Volume) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Volume) GetContainers() []string {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
+}
+
 // Work for an agent. Response: JobFinished.
 type Job struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1476,14 +1600,18 @@ type Job struct {
 	// The repository may be damaged, so a new snapshot is read completely before it gets its mark.
 	Verify bool `protobuf:"varint,11,opt,name=verify" json:"verify,omitempty"`
 	// For PRUNE: Settings.owner. No backup of this cluster is running, so its snapshots without a mark will never get one.
-	Owner         string `protobuf:"bytes,12,opt,name=owner" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,12,opt,name=owner" json:"owner,omitempty"`
+	// To save host paths: the containers to pause.
+	Containers []string `protobuf:"bytes,13,rep,name=containers" json:"containers,omitempty"`
+	// To restore a host path: the folder to create.
+	Folder        string `protobuf:"bytes,14,opt,name=folder" json:"folder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1623,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1636,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Job) GetId() string {
@@ -1595,6 +1723,20 @@ func (x *Job) GetOwner() string {
 	return ""
 }
 
+func (x *Job) GetContainers() []string {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
+}
+
+func (x *Job) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
 // The runner still responds to the job.
 type CancelJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1605,7 +1747,7 @@ type CancelJob struct {
 
 func (x *CancelJob) Reset() {
 	*x = CancelJob{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1759,7 @@ func (x *CancelJob) String() string {
 func (*CancelJob) ProtoMessage() {}
 
 func (x *CancelJob) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1772,7 @@ func (x *CancelJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJob.ProtoReflect.Descriptor instead.
 func (*CancelJob) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CancelJob) GetId() string {
@@ -1649,7 +1791,7 @@ type AbandonJobs struct {
 
 func (x *AbandonJobs) Reset() {
 	*x = AbandonJobs{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1803,7 @@ func (x *AbandonJobs) String() string {
 func (*AbandonJobs) ProtoMessage() {}
 
 func (x *AbandonJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1816,7 @@ func (x *AbandonJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonJobs.ProtoReflect.Descriptor instead.
 func (*AbandonJobs) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 type JobsAbandoned struct {
@@ -1687,7 +1829,7 @@ type JobsAbandoned struct {
 
 func (x *JobsAbandoned) Reset() {
 	*x = JobsAbandoned{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1841,7 @@ func (x *JobsAbandoned) String() string {
 func (*JobsAbandoned) ProtoMessage() {}
 
 func (x *JobsAbandoned) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1854,7 @@ func (x *JobsAbandoned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobsAbandoned.ProtoReflect.Descriptor instead.
 func (*JobsAbandoned) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobsAbandoned) GetRunning() uint32 {
@@ -1743,7 +1885,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1897,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +1910,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *JobFinished) GetId() string {
@@ -1839,7 +1981,7 @@ type VolumeSize struct {
 
 func (x *VolumeSize) Reset() {
 	*x = VolumeSize{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1993,7 @@ func (x *VolumeSize) String() string {
 func (*VolumeSize) ProtoMessage() {}
 
 func (x *VolumeSize) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +2006,7 @@ func (x *VolumeSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
 func (*VolumeSize) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VolumeSize) GetAgentId() string {
@@ -1899,7 +2041,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2053,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2066,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Failure) GetVolume() string {
@@ -1957,7 +2099,7 @@ type JobReport struct {
 
 func (x *JobReport) Reset() {
 	*x = JobReport{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2111,7 @@ func (x *JobReport) String() string {
 func (*JobReport) ProtoMessage() {}
 
 func (x *JobReport) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2124,7 @@ func (x *JobReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobReport.ProtoReflect.Descriptor instead.
 func (*JobReport) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobReport) GetId() string {
@@ -2034,7 +2176,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2046,7 +2188,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2059,7 +2201,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Order) GetJob() *Job {
@@ -2101,7 +2243,7 @@ type Setup struct {
 
 func (x *Setup) Reset() {
 	*x = Setup{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2255,7 @@ func (x *Setup) String() string {
 func (*Setup) ProtoMessage() {}
 
 func (x *Setup) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2268,7 @@ func (x *Setup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setup.ProtoReflect.Descriptor instead.
 func (*Setup) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Setup) GetSettings() *Settings {
@@ -2153,7 +2295,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +2307,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2320,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Configure) GetSettings() *Settings {
@@ -2203,7 +2345,7 @@ type CreateSnapshots struct {
 
 func (x *CreateSnapshots) Reset() {
 	*x = CreateSnapshots{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2357,7 @@ func (x *CreateSnapshots) String() string {
 func (*CreateSnapshots) ProtoMessage() {}
 
 func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2370,7 @@ func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshots.ProtoReflect.Descriptor instead.
 func (*CreateSnapshots) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateSnapshots) GetVolume() string {
@@ -2252,21 +2394,23 @@ func (x *CreateSnapshots) GetSurvey() *Surveyed {
 	return nil
 }
 
-// Fills a new generation of a volume. Response: Outcome.
+// Fills a new generation of a volume, or a new folder with the files of a host path. Response: Outcome.
 type RestoreSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Agent         *Agent                 `protobuf:"bytes,2,opt,name=agent" json:"agent,omitempty"`
 	PersistenceId string                 `protobuf:"bytes,3,opt,name=persistence_id,json=persistenceId" json:"persistence_id,omitempty"`
 	// Nothing is written: the request only checks that the snapshot could replace this generation.
-	Verify        bool `protobuf:"varint,4,opt,name=verify" json:"verify,omitempty"`
+	Verify bool `protobuf:"varint,4,opt,name=verify" json:"verify,omitempty"`
+	// For a host path: the folder to create. The client names only the agent's host, by default that of the snapshot.
+	Folder        string `protobuf:"bytes,5,opt,name=folder" json:"folder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreSnapshot) Reset() {
 	*x = RestoreSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2422,7 @@ func (x *RestoreSnapshot) String() string {
 func (*RestoreSnapshot) ProtoMessage() {}
 
 func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2435,7 @@ func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshot.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RestoreSnapshot) GetId() string {
@@ -2322,6 +2466,13 @@ func (x *RestoreSnapshot) GetVerify() bool {
 	return false
 }
 
+func (x *RestoreSnapshot) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
 // Ends the restore of a generation.
 type CancelRestore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2332,7 +2483,7 @@ type CancelRestore struct {
 
 func (x *CancelRestore) Reset() {
 	*x = CancelRestore{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2495,7 @@ func (x *CancelRestore) String() string {
 func (*CancelRestore) ProtoMessage() {}
 
 func (x *CancelRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2508,7 @@ func (x *CancelRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestore.ProtoReflect.Descriptor instead.
 func (*CancelRestore) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CancelRestore) GetPersistenceId() string {
@@ -2377,7 +2528,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2540,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2553,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteSnapshot) GetId() string {
@@ -2423,7 +2574,7 @@ type CheckRepository struct {
 
 func (x *CheckRepository) Reset() {
 	*x = CheckRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2435,7 +2586,7 @@ func (x *CheckRepository) String() string {
 func (*CheckRepository) ProtoMessage() {}
 
 func (x *CheckRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2448,7 +2599,7 @@ func (x *CheckRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRepository.ProtoReflect.Descriptor instead.
 func (*CheckRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CheckRepository) GetAll() bool {
@@ -2469,7 +2620,7 @@ type PruneRepository struct {
 
 func (x *PruneRepository) Reset() {
 	*x = PruneRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2481,7 +2632,7 @@ func (x *PruneRepository) String() string {
 func (*PruneRepository) ProtoMessage() {}
 
 func (x *PruneRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2494,7 +2645,7 @@ func (x *PruneRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneRepository.ProtoReflect.Descriptor instead.
 func (*PruneRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PruneRepository) GetSurvey() *Surveyed {
@@ -2514,7 +2665,7 @@ type AcceptVolume struct {
 
 func (x *AcceptVolume) Reset() {
 	*x = AcceptVolume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2526,7 +2677,7 @@ func (x *AcceptVolume) String() string {
 func (*AcceptVolume) ProtoMessage() {}
 
 func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2539,7 +2690,7 @@ func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptVolume.ProtoReflect.Descriptor instead.
 func (*AcceptVolume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AcceptVolume) GetVolume() string {
@@ -2547,6 +2698,43 @@ func (x *AcceptVolume) GetVolume() string {
 		return x.Volume
 	}
 	return ""
+}
+
+// Ends the reminder to set up snapshots. Response: Outcome, after this is durable.
+type Decline struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Decline) Reset() {
+	*x = Decline{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Decline) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Decline) ProtoMessage() {}
+
+func (x *Decline) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Decline.ProtoReflect.Descriptor instead.
+func (*Decline) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{35}
 }
 
 // The result of a request, which can take hours.
@@ -2575,7 +2763,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2775,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2788,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Outcome) GetStatus() uint32 {
@@ -2682,7 +2870,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	mi := &file_snapshots_snapshots_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2882,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	mi := &file_snapshots_snapshots_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2895,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{35}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{37}
 }
 
 // Also the response to GET /snapshots.
@@ -2728,14 +2916,16 @@ type Status struct {
 	// With the parameter sizes=true: the volumes that their agents have measured. This needs no setup.
 	Sizes []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
 	// A check or restore has found damage.
-	Damaged       bool `protobuf:"varint,8,opt,name=damaged" json:"damaged,omitempty"`
+	Damaged bool `protobuf:"varint,8,opt,name=damaged" json:"damaged,omitempty"`
+	// Record.declined.
+	Declined      bool `protobuf:"varint,9,opt,name=declined" json:"declined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[36]
+	mi := &file_snapshots_snapshots_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +2937,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[36]
+	mi := &file_snapshots_snapshots_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +2950,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{36}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Status) GetSettings() *Settings {
@@ -2819,6 +3009,13 @@ func (x *Status) GetDamaged() bool {
 	return false
 }
 
+func (x *Status) GetDeclined() bool {
+	if x != nil {
+		return x.Declined
+	}
+	return false
+}
+
 // The snapshotter sends this to the runner, for `troupe trouble` and the metrics.
 type Report struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2834,7 +3031,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[37]
+	mi := &file_snapshots_snapshots_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +3043,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[37]
+	mi := &file_snapshots_snapshots_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3056,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{37}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Report) GetSettings() *Settings {
@@ -2906,7 +3103,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
 	"\venvironment\x18\x03 \x03(\tR\venvironment\x12\x17\n" +
 	"\assh_key\x18\x04 \x01(\tR\x06sshKey\x12&\n" +
-	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\x9e\x03\n" +
+	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xba\x03\n" +
 	"\x06Record\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x12\x16\n" +
 	"\x06pruned\x18\x02 \x01(\x03R\x06pruned\x12\x18\n" +
@@ -2921,7 +3118,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"unverified\x126\n" +
 	"\baccepted\x18\n" +
 	" \x03(\v2\x1a.troupe.snapshots.SnapshotR\baccepted\x128\n" +
-	"\bfailures\x18\v \x03(\v2\x1c.troupe.snapshots.FailingJobR\bfailures\"R\n" +
+	"\bfailures\x18\v \x03(\v2\x1c.troupe.snapshots.FailingJobR\bfailures\x12\x1a\n" +
+	"\bdeclined\x18\f \x01(\bR\bdeclined\"R\n" +
 	"\n" +
 	"FailingJob\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x14\n" +
@@ -2937,7 +3135,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"host_paths\x18\x06 \x03(\v2\x1a.troupe.snapshots.HostPathR\thostPaths\"0\n" +
 	"\bHostPath\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\"\xff\x01\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\"\xc3\x02\n" +
 	"\bSettings\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -2946,7 +3144,11 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\ttime_zone\x18\x03 \x01(\tR\btimeZone\x12\x1f\n" +
 	"\vappend_only\x18\x04 \x01(\bR\n" +
 	"appendOnly\x12\x1b\n" +
-	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x16\n" +
+	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12#\n" +
+	"\rskipped_paths\x18\t \x03(\tR\fskippedPaths\x12\x1d\n" +
+	"\n" +
+	"live_paths\x18\n" +
+	" \x03(\tR\tlivePaths\x12\x16\n" +
 	"\x06secret\x18\x06 \x01(\tR\x06secret\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x14\n" +
 	"\x05since\x18\b \x01(\x03R\x05since\"\xa2\x01\n" +
@@ -2960,7 +3162,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05hours\x18\x01 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05hours\x12\x1b\n" +
 	"\x05daily\x18\x02 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05daily\x12\x1d\n" +
 	"\x06weekly\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\x06weekly\x12\x1f\n" +
-	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xcc\x05\n" +
+	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\x9b\x06\n" +
 	"\bSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
@@ -2991,17 +3193,24 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\btogether\x18\x17 \x03(\tR\btogether\x12\x16\n" +
 	"\x06behind\x18\x18 \x01(\bR\x06behind\x12\x16\n" +
 	"\x06images\x18\x1e \x01(\x05R\x06images\x12%\n" +
-	"\x0emissing_images\x18\x1f \x01(\x05R\rmissingImages\"\t\n" +
+	"\x0emissing_images\x18\x1f \x01(\x05R\rmissingImages\x12\x12\n" +
+	"\x04path\x18( \x01(\tR\x04path\x12\x18\n" +
+	"\aomitted\x18) \x03(\tR\aomitted\x12\x1f\n" +
+	"\vlive_reason\x18* \x01(\tR\n" +
+	"liveReason\"\t\n" +
 	"\aLoadDue\"\t\n" +
-	"\aTickDue\"\b\n" +
-	"\x06Survey\"\x85\x01\n" +
+	"\aTickDue\"\r\n" +
+	"\vReminderDue\"+\n" +
+	"\x06Survey\x12!\n" +
+	"\fbefore_setup\x18\x01 \x01(\bR\vbeforeSetup\"\xb5\x01\n" +
 	"\bSurveyed\x12/\n" +
 	"\x06agents\x18\x01 \x03(\v2\x17.troupe.snapshots.AgentR\x06agents\x122\n" +
 	"\avolumes\x18\x02 \x03(\v2\x18.troupe.snapshots.VolumeR\avolumes\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"+\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12.\n" +
+	"\x05paths\x18\x04 \x03(\v2\x18.troupe.snapshots.VolumeR\x05paths\"+\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04host\x18\x02 \x01(\tR\x04host\"\x80\x03\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\"\xb4\x03\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -3018,7 +3227,11 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	" \x01(\tR\aproblem\x12\x16\n" +
 	"\x06moving\x182 \x01(\bR\x06moving\x12\x16\n" +
 	"\x06member\x18\v \x01(\tR\x06member\x12\x16\n" +
-	"\x06behind\x18\f \x01(\bR\x06behind\"\xc7\x04\n" +
+	"\x06behind\x18\f \x01(\bR\x06behind\x12\x12\n" +
+	"\x04path\x18\r \x01(\tR\x04path\x12\x1e\n" +
+	"\n" +
+	"containers\x18\x0e \x03(\tR\n" +
+	"containers\"\xff\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.troupe.snapshots.Job.KindR\x04kind\x12-\n" +
@@ -3032,7 +3245,11 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05parts\x18\n" +
 	" \x01(\rR\x05parts\x12\x16\n" +
 	"\x06verify\x18\v \x01(\bR\x06verify\x12\x14\n" +
-	"\x05owner\x18\f \x01(\tR\x05owner\"\x9b\x01\n" +
+	"\x05owner\x18\f \x01(\tR\x05owner\x12\x1e\n" +
+	"\n" +
+	"containers\x18\r \x03(\tR\n" +
+	"containers\x12\x16\n" +
+	"\x06folder\x18\x0e \x01(\tR\x06folder\"\x9b\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04LIST\x10\x00\x12\x10\n" +
 	"\fSAVE_VOLUMES\x10\x01\x12\x0e\n" +
@@ -3095,12 +3312,13 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0fCreateSnapshots\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06expire\x18\x02 \x01(\bR\x06expire\x122\n" +
-	"\x06survey\x18\x03 \x01(\v2\x1a.troupe.snapshots.SurveyedR\x06survey\"\x8f\x01\n" +
+	"\x06survey\x18\x03 \x01(\v2\x1a.troupe.snapshots.SurveyedR\x06survey\"\xa7\x01\n" +
 	"\x0fRestoreSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
 	"\x05agent\x18\x02 \x01(\v2\x17.troupe.snapshots.AgentR\x05agent\x12%\n" +
 	"\x0epersistence_id\x18\x03 \x01(\tR\rpersistenceId\x12\x16\n" +
-	"\x06verify\x18\x04 \x01(\bR\x06verify\"6\n" +
+	"\x06verify\x18\x04 \x01(\bR\x06verify\x12\x16\n" +
+	"\x06folder\x18\x05 \x01(\tR\x06folder\"6\n" +
 	"\rCancelRestore\x12%\n" +
 	"\x0epersistence_id\x18\x01 \x01(\tR\rpersistenceId\" \n" +
 	"\x0eDeleteSnapshot\x12\x0e\n" +
@@ -3110,7 +3328,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0fPruneRepository\x122\n" +
 	"\x06survey\x18\x01 \x01(\v2\x1a.troupe.snapshots.SurveyedR\x06survey\"&\n" +
 	"\fAcceptVolume\x12\x16\n" +
-	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xdc\x02\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\"\t\n" +
+	"\aDecline\"\xdc\x02\n" +
 	"\aOutcome\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x128\n" +
@@ -3123,7 +3342,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\askipped\x18\t \x03(\v2\x19.troupe.snapshots.FailureR\askipped\x12\x18\n" +
 	"\aexpired\x18\n" +
 	" \x01(\rR\aexpired\"\v\n" +
-	"\tGetStatus\"\xaa\x02\n" +
+	"\tGetStatus\"\xc6\x02\n" +
 	"\x06Status\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x128\n" +
 	"\tsnapshots\x18\x02 \x03(\v2\x1a.troupe.snapshots.SnapshotR\tsnapshots\x12\x16\n" +
@@ -3132,7 +3351,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\achecked\x18\x05 \x01(\x03R\achecked\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\tR\x05error\x122\n" +
 	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\x12\x18\n" +
-	"\adamaged\x18\b \x01(\bR\adamaged\"\xc9\x01\n" +
+	"\adamaged\x18\b \x01(\bR\adamaged\x12\x1a\n" +
+	"\bdeclined\x18\t \x01(\bR\bdeclined\"\xc9\x01\n" +
 	"\x06Report\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x123\n" +
 	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x122\n" +
@@ -3154,7 +3374,7 @@ func file_snapshots_snapshots_proto_rawDescGZIP() []byte {
 }
 
 var file_snapshots_snapshots_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_snapshots_snapshots_proto_goTypes = []any{
 	(Job_Kind)(0),             // 0: troupe.snapshots.Job.Kind
 	(*SnapshotterConfig)(nil), // 1: troupe.snapshots.SnapshotterConfig
@@ -3169,33 +3389,35 @@ var file_snapshots_snapshots_proto_goTypes = []any{
 	(*Snapshot)(nil),          // 10: troupe.snapshots.Snapshot
 	(*LoadDue)(nil),           // 11: troupe.snapshots.LoadDue
 	(*TickDue)(nil),           // 12: troupe.snapshots.TickDue
-	(*Survey)(nil),            // 13: troupe.snapshots.Survey
-	(*Surveyed)(nil),          // 14: troupe.snapshots.Surveyed
-	(*Agent)(nil),             // 15: troupe.snapshots.Agent
-	(*Volume)(nil),            // 16: troupe.snapshots.Volume
-	(*Job)(nil),               // 17: troupe.snapshots.Job
-	(*CancelJob)(nil),         // 18: troupe.snapshots.CancelJob
-	(*AbandonJobs)(nil),       // 19: troupe.snapshots.AbandonJobs
-	(*JobsAbandoned)(nil),     // 20: troupe.snapshots.JobsAbandoned
-	(*JobFinished)(nil),       // 21: troupe.snapshots.JobFinished
-	(*VolumeSize)(nil),        // 22: troupe.snapshots.VolumeSize
-	(*Failure)(nil),           // 23: troupe.snapshots.Failure
-	(*JobReport)(nil),         // 24: troupe.snapshots.JobReport
-	(*Order)(nil),             // 25: troupe.snapshots.Order
-	(*Setup)(nil),             // 26: troupe.snapshots.Setup
-	(*Configure)(nil),         // 27: troupe.snapshots.Configure
-	(*CreateSnapshots)(nil),   // 28: troupe.snapshots.CreateSnapshots
-	(*RestoreSnapshot)(nil),   // 29: troupe.snapshots.RestoreSnapshot
-	(*CancelRestore)(nil),     // 30: troupe.snapshots.CancelRestore
-	(*DeleteSnapshot)(nil),    // 31: troupe.snapshots.DeleteSnapshot
-	(*CheckRepository)(nil),   // 32: troupe.snapshots.CheckRepository
-	(*PruneRepository)(nil),   // 33: troupe.snapshots.PruneRepository
-	(*AcceptVolume)(nil),      // 34: troupe.snapshots.AcceptVolume
-	(*Outcome)(nil),           // 35: troupe.snapshots.Outcome
-	(*GetStatus)(nil),         // 36: troupe.snapshots.GetStatus
-	(*Status)(nil),            // 37: troupe.snapshots.Status
-	(*Report)(nil),            // 38: troupe.snapshots.Report
-	(*trouble.Trouble)(nil),   // 39: troupe.trouble.Trouble
+	(*ReminderDue)(nil),       // 13: troupe.snapshots.ReminderDue
+	(*Survey)(nil),            // 14: troupe.snapshots.Survey
+	(*Surveyed)(nil),          // 15: troupe.snapshots.Surveyed
+	(*Agent)(nil),             // 16: troupe.snapshots.Agent
+	(*Volume)(nil),            // 17: troupe.snapshots.Volume
+	(*Job)(nil),               // 18: troupe.snapshots.Job
+	(*CancelJob)(nil),         // 19: troupe.snapshots.CancelJob
+	(*AbandonJobs)(nil),       // 20: troupe.snapshots.AbandonJobs
+	(*JobsAbandoned)(nil),     // 21: troupe.snapshots.JobsAbandoned
+	(*JobFinished)(nil),       // 22: troupe.snapshots.JobFinished
+	(*VolumeSize)(nil),        // 23: troupe.snapshots.VolumeSize
+	(*Failure)(nil),           // 24: troupe.snapshots.Failure
+	(*JobReport)(nil),         // 25: troupe.snapshots.JobReport
+	(*Order)(nil),             // 26: troupe.snapshots.Order
+	(*Setup)(nil),             // 27: troupe.snapshots.Setup
+	(*Configure)(nil),         // 28: troupe.snapshots.Configure
+	(*CreateSnapshots)(nil),   // 29: troupe.snapshots.CreateSnapshots
+	(*RestoreSnapshot)(nil),   // 30: troupe.snapshots.RestoreSnapshot
+	(*CancelRestore)(nil),     // 31: troupe.snapshots.CancelRestore
+	(*DeleteSnapshot)(nil),    // 32: troupe.snapshots.DeleteSnapshot
+	(*CheckRepository)(nil),   // 33: troupe.snapshots.CheckRepository
+	(*PruneRepository)(nil),   // 34: troupe.snapshots.PruneRepository
+	(*AcceptVolume)(nil),      // 35: troupe.snapshots.AcceptVolume
+	(*Decline)(nil),           // 36: troupe.snapshots.Decline
+	(*Outcome)(nil),           // 37: troupe.snapshots.Outcome
+	(*GetStatus)(nil),         // 38: troupe.snapshots.GetStatus
+	(*Status)(nil),            // 39: troupe.snapshots.Status
+	(*Report)(nil),            // 40: troupe.snapshots.Report
+	(*trouble.Trouble)(nil),   // 41: troupe.trouble.Trouble
 }
 var file_snapshots_snapshots_proto_depIdxs = []int32{
 	7,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
@@ -3206,40 +3428,41 @@ var file_snapshots_snapshots_proto_depIdxs = []int32{
 	8,  // 5: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
 	9,  // 6: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
 	9,  // 7: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
-	15, // 8: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
-	16, // 9: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
-	15, // 10: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
-	8,  // 11: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
-	0,  // 12: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
-	15, // 13: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
-	10, // 14: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
-	10, // 15: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
-	10, // 16: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
-	23, // 17: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
-	22, // 18: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
-	21, // 19: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
-	17, // 20: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
-	2,  // 21: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
-	7,  // 22: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
-	2,  // 23: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
-	7,  // 24: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
-	14, // 25: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
-	15, // 26: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
-	14, // 27: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
-	10, // 28: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
-	23, // 29: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
-	23, // 30: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
-	7,  // 31: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
-	10, // 32: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
-	22, // 33: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
-	7,  // 34: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
-	39, // 35: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
-	10, // 36: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	16, // 8: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
+	17, // 9: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
+	17, // 10: troupe.snapshots.Surveyed.paths:type_name -> troupe.snapshots.Volume
+	16, // 11: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
+	8,  // 12: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
+	0,  // 13: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
+	16, // 14: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
+	10, // 15: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
+	10, // 16: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
+	10, // 17: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
+	24, // 18: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
+	23, // 19: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
+	22, // 20: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
+	18, // 21: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
+	2,  // 22: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
+	7,  // 23: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
+	2,  // 24: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
+	7,  // 25: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
+	15, // 26: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
+	16, // 27: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
+	15, // 28: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
+	10, // 29: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
+	24, // 30: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
+	24, // 31: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
+	7,  // 32: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
+	10, // 33: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
+	23, // 34: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
+	7,  // 35: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
+	41, // 36: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
+	10, // 37: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_snapshots_snapshots_proto_init() }
@@ -3253,7 +3476,7 @@ func file_snapshots_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshots_snapshots_proto_rawDesc), len(file_snapshots_snapshots_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -42,6 +42,8 @@ var Features = []Feature{
 	{6, "checks for the primary", "primary", Servers | Agents},
 	SplitRecords,
 	PausedJobs,
+	HostPathSnapshots,
+	DeclinedSnapshots,
 }
 
 // SplitRecords is format 2 of Marathon's state, in which versions and files have their own entries.
@@ -49,6 +51,12 @@ var SplitRecords = Feature{7, "separate entries for versions and files", "", Ser
 
 // PausedJobs are the jobs of a stopped group, which an earlier instance of Chronos would run.
 var PausedJobs = Feature{7, "paused jobs", "", Servers}
+
+// HostPathSnapshots are those that an earlier master would take for the snapshots of a volume, which more users may restore.
+var HostPathSnapshots = Feature{7, "snapshots of host paths", "", Servers | Agents}
+
+// DeclinedSnapshots is a record of the snapshotter without settings.
+var DeclinedSnapshots = Feature{7, "declined snapshots", "", Servers}
 
 // jobFields are the fields of jobs that the original Chronos doesn't know.
 var jobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}

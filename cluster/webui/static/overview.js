@@ -30,7 +30,7 @@ const parts = {
   apps: {},
   /** @type {{value?: void, error?: string}} */
   jobs: {},
-  /** @type {{value?: {settings?: any, listed?: number, snapshots?: {volume?: string, time: number}[]}, error?: string}} */
+  /** @type {{value?: {settings?: any, declined?: boolean, listed?: number, snapshots?: {volume?: string, time: number}[]}, error?: string}} */
   backups: {},
   /** @type {{value?: void, error?: string}} */
   problems: {},
@@ -127,7 +127,7 @@ function hostCard() {
 }
 
 function backupCard() {
-  const {value: {settings, listed, snapshots = []} = {}, error} = parts.backups;
+  const {value: {settings, declined, listed, snapshots = []} = {}, error} = parts.backups;
   const [problem] = troublesOf(/snapshot|^repository_/);
   const all = snapshots.toSorted((a, b) => b.time - a.time);
   const [newest, oldest, volumes] = [all[0], all.at(-1), all.filter(({volume}) => volume).length];
@@ -135,7 +135,7 @@ function backupCard() {
     h('p', null, badge(text, problem ? severityKind(problem.severity) : kind), ' ', h('small', null, details, problem && [' ', link('#/problems', 'See the problem')]));
   return card('Last backup', null, has('marathon') && link('#/volumes', 'All volumes'),
     error ? state('unknown', 'over', error) : !parts.backups.value ? loading() :
-    !settings ? state('not set up', 'over', 'Start with ', h('code', null, 'troupe snapshot setup'), '.') :
+    !settings ? state(declined ? 'declined' : 'not set up', 'over', 'Start with ', h('code', null, 'troupe snapshot setup'), '.') :
     !listed ? state('unknown', 'over', 'The master hasn’t read the repository yet.') :
     !oldest ? state('none yet', 'over') :
     state(ago(newest.time), 'good', [volumes > 0 && counted(volumes, 'volume'), volumes < all.length && 'the masters’ state'].filter(Boolean).join(' and '), '.',

@@ -9,7 +9,7 @@ import {mayChange} from './rights.js';
 import {table} from './table.js';
 
 /** @typedef {import('./volumes.js').Volume} Volume */
-/** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number, owner?: string, manual?: boolean}} Snapshot */
+/** @typedef {{id: string, volume?: string, path?: string, persistence_id?: string, time: number, bytes?: number, owner?: string, manual?: boolean}} Snapshot */
 /** @typedef {{used?: number, last?: number, snapshots: Snapshot[], setUp: boolean}} Usage */
 
 /** Reads the snapshots of this cluster, oldest first. If the master doesn't respond, `unknown` is set. */
@@ -45,7 +45,7 @@ async function perform(action, body, left) {
 /** @param {Volume} volume */
 const create = ({name}) => ask({
   title: `Take a snapshot of ${name}?`, button: 'Take snapshot',
-  about: 'Its tasks may be paused for a moment. The snapshot includes the other volumes of its apps, and is kept until it is deleted.',
+  about: 'Its tasks may be paused for a moment. The snapshot includes the other volumes and the host paths of its apps, and is kept until it is deleted.',
   act(_, say) {
     say('Saving the files…');
     return perform('create', {volume: name});
@@ -122,7 +122,7 @@ export function snapshotTable(snapshots, volumes, changed) {
     title: 'Snapshots', rows: snapshots.toReversed(), first: 20, changed, stacked: true, empty: 'No snapshots yet.',
     text: (one) => `${one.volume ?? 'masters’ state'} ${one.id} ${time(one.time)}`,
     columns: [
-      {title: 'Of', cell: ({volume}) => volume ? [volumeLink(volume), !byID.has(volume) && h('small', null, ' deleted')] : 'masters’ state', by: ({volume}) => volume},
+      {title: 'Of', cell: ({volume, path}) => path ? breakable(volume ?? '') : volume ? [volumeLink(volume), !byID.has(volume) && h('small', null, ' deleted')] : 'masters’ state', by: ({volume}) => volume},
       {title: 'Taken', cell: (one) => ago(one.time), by: (one) => one.time},
       {title: 'ID', cell: ({id}) => h('code', null, id)},
       {title: 'Size', number: true, cell: (one) => bytes(one.bytes ?? 0), by: (one) => one.bytes ?? 0},

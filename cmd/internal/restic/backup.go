@@ -84,6 +84,9 @@ func (r Repository) saveFolderOnce(ctx context.Context, snapshot *snapshots.Snap
 		c.live = folder
 	}
 	save := func(flags ...string) error {
+		if snapshot.Path != "" && snapshot.Live {
+			flags = append(flags, "--one-file-system")
+		}
 		c.args = append(flags, "--", snapshot.Folder)
 		result, err := r.backUp(ctx, c, dataTags(snapshot, tagVolume+snapshot.Volume))
 		snapshot.Id, snapshot.Bytes, snapshot.AddedBytes, snapshot.SkippedFiles = shortID(result.ID), result.Bytes, result.Added, result.Skipped

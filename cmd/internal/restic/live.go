@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -17,13 +18,13 @@ const maxPasses = 4
 // If a file is renamed in between, as a finished dump is, the snapshot lacks it under both names, and not all versions of restic
 // report that. A further pass reads only the changes. The snapshots of earlier passes get no mark, so Prune removes them.
 func (r Repository) saveLiveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) error {
-	key, added, before := snapshot.Key, int64(0), hashDirectories(ctx, folder)
+	key, added, before := snapshot.Key, int64(0), hashDirectories(ctx, folder, snapshot.Omitted)
 	for pass := 1; ; pass++ {
 		if err := r.saveFolderOnce(ctx, snapshot, folder, parent); err != nil {
 			return err
 		}
 		snapshot.AddedBytes += added
-		after := hashDirectories(ctx, folder)
+		after := hashDirectories(ctx, folder, snapshot.Omitted)
 		if after == before || pass == maxPasses {
 			return context.Cause(ctx)
 		}
@@ -32,12 +33,15 @@ func (r Repository) saveLiveFolder(ctx context.Context, snapshot *snapshots.Snap
 }
 
 // hashDirectories returns a hash of all names in a folder, and of the modification times of its directories. It ignores unreadable
-// directories, because restic reports them.
-func hashDirectories(ctx context.Context, folder string) uint64 {
+// directories, because restic reports them, and the omitted ones.
+func hashDirectories(ctx context.Context, folder string, omitted []string) uint64 {
 	hash := fnv.New64a()
 	_ = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
 		fmt.Fprint(hash, path, "\x00")
 		if err == nil && entry.IsDir() {
+			if slices.Contains(omitted, path) {
+				return fs.SkipDir
+			}
 			if info, err := entry.Info(); err == nil {
 				fmt.Fprint(hash, info.ModTime().UnixNano())
 			}

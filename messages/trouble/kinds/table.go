@@ -102,7 +102,7 @@ var table = []Kind{
 	{"images_not_copied", warning, warning, Services, Separate, usual, "A master is still copying images, or can't store them."},
 	{"images_without_room", warning, warning, Services, Separate, usual, "A master's disk has reached `--image_disk_reserve`."},
 	{"image_records_damaged", warning, warning, Services, Separate, usual, "A master can't read the record of an image, and no other one has it."},
-	{"snapshots_missing", notice, notice, Services, Separate, usual, "The cluster has named volumes, but takes no snapshots."},
+	{"snapshots_missing", warning, warning, Services, Separate, usual, "A volume or a host path with data is a day old, and snapshots are neither set up nor declined."},
 	{"snapshots_suspended", warning, warning, Services, Separate, 17 * time.Minute, "No snapshots have been taken for 15 minutes, because the volumes are unknown."},
 	{"snapshots_disappeared", critical, critical, Services, Separate, usual, "Snapshots are missing that Troupe hasn't removed."},
 	{"state_snapshot_failed", warning, warning, Services, Separate, 5 * time.Minute, "The state of the masters can't be saved."},
@@ -161,6 +161,7 @@ var table = []Kind{
 	{"volume_not_mounted", critical, critical, Work, Separate, usual, "A task of an earlier version writes next to its volume, and loses these files when it ends."},
 	{"volume_oversized", warning, warning, Work, Separate, usual, "A volume uses over a tenth more than its size, and hasn't fit since. Agents measure every ten seconds, or less often if that takes long."},
 	{"volume_shrunk", notice, warning, Work, Separate, usual, "A volume's latest snapshot is much smaller than the one before it."},
-	{"snapshot_failed", warning, warning, Work, Separate, usual, "The last snapshot of a volume has failed."},
+	{"snapshot_failed", warning, warning, Work, Separate, usual, "The last snapshot of a volume or a host path has failed."},
+	{"snapshot_partial", warning, warning, Work, Separate, usual, "The last snapshot of a host path lacks another file system below it, or was read without a pause."},
 	{"snapshot_overdue", warning, warning, Work, Separate, 5 * time.Minute, "The snapshot of a volume is two hours late."},
 }

@@ -31,6 +31,9 @@ func (s *Server) planRestore(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if one.Path != "" {
+		return web.Refuse(http.StatusConflict, "a host path is restored with `"+one.RestoreCommand()+"`")
+	}
 	var defined []restoreplan.App
 	managers, _ := s.volumeManagers()
 	for _, name := range managers {

@@ -18,17 +18,32 @@ import (
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
-// requireFor checks a level for the group of a volume. The state, which has no name, is for the admins of /.
+// requireFor checks a level for the group of a volume. The state, which has no name, and host paths are for the admins of /.
 func requireFor(who rights.Set, level rights.Level, volume string) error {
-	if volume == "" {
+	if volume == "" || snapshots.IsPathName(volume) {
 		level, volume = rights.Admin, "/"
 	}
 	if err := who.Require(level, path.Dir(volume)); err != nil {
 		return handler.Forbid(err)
 	}
 	return nil
+}
+
+// mayView reports whether a caller may know of a snapshot. That of a host path reveals no more than the definitions of its apps.
+func mayView(who rights.Set, one *snapshots.Snapshot) bool {
+	viewsApp := func(id string) bool { return path.IsAbs(id) && who.Level(path.Dir(id)) >= rights.Viewer }
+	return requireFor(who, rights.Viewer, one.Volume) == nil || one.Path != "" && slices.ContainsFunc(one.Apps, viewsApp)
+}
+
+// absolute returns the full name of a volume. That of a host path is complete.
+func absolute(name string) string {
+	if snapshots.IsPathName(name) {
+		return path.Clean(name)
+	}
+	return path.Clean("/" + name)
 }
 
 // visibleStatus returns what a caller may view.
@@ -42,16 +57,17 @@ func (s *Server) visibleStatus(r *http.Request) (*snapshots.Status, error) {
 		return nil, web.Unavailable(cmp.Or(all.GetError(), "the master's snapshotter doesn't respond"))
 	}
 	who, visible := access.Rights(r), &snapshots.Status{Listed: all.Listed, Checked: all.Checked, Problem: all.Problem, Damaged: all.Damaged}
-	if all.Settings != nil {
+	if visible.Declined = all.Declined; all.Settings != nil {
 		visible.Settings = proto.CloneOf(all.Settings)
 		if visible.Settings.Secret = ""; requireFor(who, rights.Admin, "") != nil {
+			visible.Settings.SkippedPaths, visible.Settings.LivePaths = nil, nil
 			if visible.Settings.Repository = ""; all.Problem != "" {
 				visible.Problem = "ask an admin of the cluster"
 			}
 		}
 	}
 	for _, one := range all.Snapshots {
-		if requireFor(who, rights.Viewer, one.Volume) == nil {
+		if mayView(who, one) {
 			visible.Snapshots = append(visible.Snapshots, one)
 		}
 	}
@@ -86,7 +102,7 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 		}
 		if web.Query(r).Get("latest") == "true" { // The report omits deleted volumes, and the snapshots of other clusters.
 			status.Snapshots = slices.DeleteFunc(slices.Clone(s.report.Load().GetLatest()), func(one *snapshots.Snapshot) bool {
-				return requireFor(who, rights.Viewer, one.Volume) != nil
+				return !mayView(who, one)
 			})
 		}
 		if web.Query(r).Get("sizes") == "true" {
@@ -98,9 +114,10 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 	request := map[string]proto.Message{
 		"setup": &snapshots.Setup{}, "create": &snapshots.CreateSnapshots{}, "restore": &snapshots.RestoreSnapshot{}, "delete": &snapshots.DeleteSnapshot{},
 		"check": &snapshots.CheckRepository{}, "prune": &snapshots.PruneRepository{}, "accept": &snapshots.AcceptVolume{},
+		"decline": &snapshots.Decline{},
 	}[action]
 	if request == nil || s.Snapshotter.Name == "" {
-		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /prune, /accept or /setup")
+		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /prune, /accept, /setup or /decline")
 	}
 	err := handler.ReadMessage(w, r, request)
 	if err != nil {
@@ -114,15 +131,13 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 		}
 	case *snapshots.CreateSnapshots:
 		if request.Volume != "" {
-			request.Volume = path.Clean("/" + request.Volume)
+			request.Volume = absolute(request.Volume)
 		}
 		if err = requireFor(who, rights.Deployer, request.Volume); err == nil {
-			request.Survey, request.Expire = s.surveyVolumes(r.Context()), request.Expire && request.Volume == ""
+			request.Survey, request.Expire = s.survey(r.Context(), false), request.Expire && request.Volume == ""
 		}
 	case *snapshots.RestoreSnapshot:
-		if _, _, err = s.findSnapshot(r, request.Id, rights.Deployer); err == nil {
-			err = s.findDestination(who, request)
-		}
+		err = s.findDestination(r, request)
 		work = func() *snapshots.Outcome {
 			outcome := s.askSnapshotter(r.Context(), request)
 			if r.Context().Err() != nil {
@@ -132,10 +147,14 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 		}
 	case *snapshots.PruneRepository:
 		if err = requireFor(who, rights.Admin, ""); err == nil {
-			request.Survey = s.surveyVolumes(r.Context())
+			request.Survey = s.survey(r.Context(), false)
+		}
+	case *snapshots.Decline:
+		if err = requireFor(who, rights.Admin, ""); err == nil {
+			err = s.requireUpgrade(r.Context(), version.DeclinedSnapshots)
 		}
 	case *snapshots.AcceptVolume:
-		request.Volume = path.Clean("/" + request.Volume)
+		request.Volume = absolute(request.Volume)
 		err = requireFor(who, rights.Deployer, request.Volume)
 	case *snapshots.DeleteSnapshot:
 		_, _, err = s.findSnapshot(r, request.Id, rights.Admin)
@@ -149,14 +168,22 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 }
 
 // findDestination completes the agent of a restore. The name of the volume comes from that agent, not from the caller.
-func (s *Server) findDestination(who rights.Set, request *snapshots.RestoreSnapshot) error {
+func (s *Server) findDestination(r *http.Request, request *snapshots.RestoreSnapshot) error {
+	switch one, _, err := s.findSnapshot(r, request.Id, rights.Deployer); {
+	case err != nil:
+		return err
+	case one.Path != "":
+		return s.findFolder(one, request)
+	case request.Folder != "":
+		return fmt.Errorf("%s is not a snapshot of a host path; `troupe volume restore` restores volumes", one.Id)
+	}
 	for _, a := range s.View.Agents(nil) {
 		if a.ID() != request.Agent.GetId() {
 			continue
 		}
 		if label, found := volumeLabels(a.Total)[request.PersistenceId]; found {
 			request.Agent = &snapshots.Agent{Id: a.ID(), Host: a.Fact.Agent.GetHostname()}
-			return requireFor(who, rights.Deployer, label.Name)
+			return requireFor(access.Rights(r), rights.Deployer, label.Name)
 		}
 	}
 	return web.Refuse(http.StatusNotFound, "the agent has no named volume with this persistence ID")
@@ -195,8 +222,11 @@ func sendOutcome(w http.ResponseWriter, r *http.Request, work func() *snapshots.
 			}
 			who, visible := access.Rights(r), proto.CloneOf(outcome)
 			visible.UnusedSecret = ""
-			visible.Snapshots = slices.DeleteFunc(visible.Snapshots, func(one *snapshots.Snapshot) bool { return requireFor(who, rights.Viewer, one.Volume) != nil })
-			visible.Failures = slices.DeleteFunc(visible.Failures, func(one *snapshots.Failure) bool { return requireFor(who, rights.Viewer, one.Volume) != nil })
+			visible.Snapshots = slices.DeleteFunc(visible.Snapshots, func(one *snapshots.Snapshot) bool { return !mayView(who, one) })
+			visible.Failures = slices.DeleteFunc(visible.Failures, func(one *snapshots.Failure) bool {
+				// The apps of the requested volume write to such a path, so hiding its failure would report a success.
+				return !snapshots.IsPathName(one.Volume) && requireFor(who, rights.Viewer, one.Volume) != nil
+			})
 			_, _ = w.Write(codec.AppendJSON(nil, visible))
 			return nil
 		}

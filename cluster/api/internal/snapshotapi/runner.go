@@ -44,7 +44,7 @@ func (s *Server) Receive(messenger actors.Messenger, from actors.PID, msg actors
 	case *snapshots.Survey:
 		if s.View.Self().GetRecovered() && s.surveying.CompareAndSwap(false, true) {
 			go func() {
-				survey := s.surveyVolumes(context.Background())
+				survey := s.survey(context.Background(), msg.BeforeSetup)
 				s.surveying.Store(false) // A request that follows the response must not be dropped.
 				messenger.Send(from, survey)
 			}()

@@ -38,6 +38,8 @@ type Config struct {
 	// CopyState returns all that the masters store.
 	CopyState func(context.Context) (statestore.Backup, error)
 	Principal func(*http.Request) string
+	// Versions is api.MasterConfig.Versions.
+	Versions func(ctx context.Context, framework string) *local.ClusterVersions
 }
 
 // Secrets stores the credentials of the repository; see secretapi.Server.
@@ -68,23 +70,8 @@ func New(config Config) *Server {
 	return &Server{Config: config, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
 }
 
-// unprotectedTime is how long a master leads before it reports that volumes have no snapshots.
-const unprotectedTime = time.Hour
-
-// Troubles returns the problems that the snapshotter has reported, or a notice if volumes have no snapshots.
-func (s *Server) Troubles() []*trouble.Trouble {
-	report := s.report.Load()
-	if report == nil || report.Settings != nil || time.Since(s.began) < unprotectedTime {
-		return report.GetTroubles()
-	}
-	if _, haveVolumes := s.volumeManagers(); !haveVolumes {
-		return nil
-	}
-	return []*trouble.Trouble{{
-		Kind: "snapshots_missing", Next: "troupe snapshot setup --help",
-		Text: "no snapshots of the named volumes are taken, so the loss of a disk loses their data",
-	}}
-}
+// Troubles returns the problems that the snapshotter has reported.
+func (s *Server) Troubles() []*trouble.Trouble { return s.report.Load().GetTroubles() }
 
 // KnowsTroubles reports whether the snapshotter has found all problems.
 func (s *Server) KnowsTroubles() bool {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // checkSetup validates a request, and completes its settings.
@@ -28,6 +31,11 @@ func (s *Server) checkSetup(r *http.Request, request *snapshots.Setup) error {
 	if status.Settings.GetReadOnly() && !request.Settings.ReadOnly { // Another address can lead to the same repository.
 		return web.Refuse(http.StatusConflict, "this cluster is a drill, which takes no snapshots; if the real cluster is lost, "+
 			"repeat `troupe restore --kit` with --force instead of --drill")
+	}
+	for _, at := range slices.Concat(request.Settings.SkippedPaths, request.Settings.LivePaths) {
+		if !path.IsAbs(at) || at != path.Clean(at) {
+			return fmt.Errorf("invalid host path %.200q: expected an absolute path such as /srv/media", at)
+		}
 	}
 	defaults := snapshots.Defaults()
 	proto.Merge(defaults, &snapshots.Policy{Schedule: request.Settings.Defaults.GetSchedule(), Keep: request.Settings.Defaults.GetKeep()})
@@ -87,4 +95,15 @@ func (s *Server) probeRepository(target *snapshots.Target, readOnly bool) (hosts
 		return nil, fmt.Errorf("all hosts must reach the same repository, but it can't be read %w", err)
 	}
 	return hosts, nil
+}
+
+// requireUpgrade returns an error while a server lacks a feature.
+func (s *Server) requireUpgrade(ctx context.Context, feature version.Feature) error {
+	if s.Versions == nil {
+		return nil
+	}
+	if err := feature.Check(s.Versions(ctx, "")); err != nil {
+		return web.Refuse(http.StatusConflict, err.Error())
+	}
+	return nil
 }

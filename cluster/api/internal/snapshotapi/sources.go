@@ -67,8 +67,12 @@ func (s *Server) capableAgents() (agents []*snapshots.Agent) {
 	return agents
 }
 
-func (s *Server) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
+// survey implements snapshots.Survey.
+func (s *Server) survey(ctx context.Context, beforeSetup bool) *snapshots.Surveyed {
 	managers, haveVolumes := s.volumeManagers()
+	if beforeSetup && !haveVolumes {
+		managers = nil
+	}
 	survey, managerOf := &snapshots.Surveyed{Agents: s.capableAgents()}, map[string]string{}
 	var all []*marathon.VolumeStatus
 	for _, name := range managers {
@@ -99,6 +103,7 @@ func (s *Server) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
 		}
 		survey.Volumes = append(survey.Volumes, volume)
 	}
+	survey.Paths = s.surveyPaths(ctx, survey)
 	return survey
 }
 

@@ -38,7 +38,7 @@ func TestSourcesOfMarathonWithAnotherName(t *testing.T) {
 		value, err := proto.Marshal(&local.RegisteredFramework{Info: info})
 		return statestore.Backup{Header: &local.BackupHeader{}, Entries: []*local.Entry{{Key: "framework/F", Value: value}}}, err
 	}})
-	if survey := server.surveyVolumes(t.Context()); len(survey.Volumes) != 1 {
+	if survey := server.survey(t.Context(), false); len(survey.Volumes) != 1 {
 		t.Errorf("the survey is %v, want one volume", survey)
 	}
 	file, _, err := server.wholeState(t.Context())

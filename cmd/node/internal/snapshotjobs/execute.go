@@ -71,7 +71,12 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		}
 	case snapshots.Job_RESTORE:
 		one := job.Snapshots[0]
-		err = w.Volumes.Fill(ctx, job.PersistenceId, one.Folder, one.Bytes, one.Hostnames, func(directory string) error { return repository.Restore(ctx, one, directory) })
+		write := func(directory string) error { return repository.Restore(ctx, one, directory) }
+		if one.Path != "" {
+			err = volume.FillFolder(job.Folder, one.Folder, one.Bytes, write)
+		} else {
+			err = w.Volumes.Fill(ctx, job.PersistenceId, one.Folder, one.Bytes, one.Hostnames, write)
+		}
 	case snapshots.Job_VERIFY:
 		if err = w.Volumes.CheckReplacement(ctx, job.PersistenceId, job.Snapshots[0].Bytes); err == nil {
 			err = repository.Verify(ctx, job.Snapshots[0])
@@ -113,16 +118,17 @@ func verifyNew(ctx context.Context, repository restic.Repository, job *snapshots
 
 // saveVolumes stores the volumes of a job as they were at one moment. They belong together, so it fails if one of them does.
 func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, job *snapshots.Job, began time.Time) error {
-	var ids []string
-	for _, one := range job.Snapshots {
-		ids = append(ids, one.PersistenceId)
-	}
-	options := volume.CaptureOptions{Live: job.Snapshots[0].Live, MaxPause: time.Duration(job.MaxPauseSeconds) * time.Second}
-	err := w.Volumes.Capture(ctx, ids, options, func(ctx context.Context, moment *volume.Moment) error {
+	err := w.capture(ctx, job, func(ctx context.Context, moment *volume.Moment) error {
 		for i, one := range job.Snapshots {
 			parent, at := w.parents.of(one.Volume, moment.Volumes[i].Versions), moment.Time
-			if one.Live && len(job.Previous) > 0 {
-				parent.ID = job.Previous[0].Id
+			one.Live, one.LiveReason, one.Omitted = moment.Live, strings.ToValidUTF8(moment.LiveReason, "?"), nil
+			for _, path := range moment.Volumes[i].Omitted {
+				one.Omitted = append(one.Omitted, strings.ToValidUTF8(path, "?"))
+			}
+			for _, previous := range job.Previous {
+				if one.Live && previous.Volume == one.Volume {
+					parent.ID = previous.Id
+				}
 			}
 			if err := repository.SaveFolder(ctx, one, moment.Volumes[i].Files, parent); err != nil {
 				return err
@@ -147,4 +153,23 @@ func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, 
 		return fmt.Errorf("%w; free some space, use XFS or btrfs, or save a dump in a volume with backup.live", err)
 	}
 	return err
+}
+
+// capture provides the files of a job's volumes or host paths.
+func (w *Worker) capture(ctx context.Context, job *snapshots.Job, use func(context.Context, *volume.Moment) error) error {
+	options := volume.CaptureOptions{Live: job.Snapshots[0].Live, MaxPause: time.Duration(job.MaxPauseSeconds) * time.Second}
+	var ids, paths []string
+	for _, one := range job.Snapshots {
+		ids, paths = append(ids, one.PersistenceId), append(paths, one.Path)
+	}
+	if paths[0] == "" {
+		return w.Volumes.Capture(ctx, ids, options, use)
+	}
+	request := volume.HostPaths{Paths: paths, Containers: job.Containers}
+	for _, previous := range job.Previous {
+		if previous.LiveReason != "" { // A copy that can't fit would fill the disk every night.
+			request.ExpectedSize += previous.Bytes
+		}
+	}
+	return w.Volumes.CapturePaths(ctx, request, options, use)
 }

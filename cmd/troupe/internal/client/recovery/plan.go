@@ -185,7 +185,7 @@ func NewPlan(ctx context.Context, kit *snapshotapi.Kit, present statestore.Backu
 	}
 	p.noteOutdated(current.volumes)
 	p.findDisplaced(current.volumes)
-	p.findHostPaths()
+	p.findHostPaths(list)
 	return p, nil
 }
 
@@ -313,7 +313,7 @@ func (p *Plan) ofOneCluster(list []*snapshots.Snapshot) (own []*snapshots.Snapsh
 	for _, name := range slices.Sorted(maps.Keys(stateless)) {
 		one := stateless[name]
 		p.warn("%s also has a snapshot from %s, taken on %s after a restore whose state wasn't saved; if that data should count, "+
-			"run `troupe volume restore %[1]s --snapshot=%[4]s` afterwards", name, formatTime(one.Time), one.Host, one.Id)
+			"run `%s` afterwards", name, formatTime(one.Time), one.Host, one.RestoreCommand())
 	}
 	if foreign != nil {
 		p.warn("two clusters have written to the repository; this plan uses the snapshots of the one with the host %s. The other one last wrote from %s at %s; "+
@@ -352,12 +352,12 @@ func (p *Plan) findDisplaced(present []*marathon.VolumeRecord) {
 }
 
 // findHostPaths warns of the apps that write to a folder of their host, and adds those that may have lost it to the state.
-func (p *Plan) findHostPaths() {
+func (p *Plan) findHostPaths(list []*snapshots.Snapshot) {
 	var paths []*snapshots.HostPath
 	for _, id := range slices.Sorted(maps.Keys(p.contents.apps)) {
 		for _, v := range p.contents.apps[id].GetContainer().GetVolumes() {
 			if folder := namedvolume.WrittenHostPath(v.GetHostPath(), v.GetMode()); path.IsAbs(folder) {
-				p.warn("%s writes to the host path %s, which has no snapshots; on a new host, it starts without those files unless you copy them first", id, folder)
+				p.warn("%s writes to the host path %s; on a new host, it starts without those files. %s", id, folder, hostPathAdvice(list, folder))
 				if !p.contents.placed[id] {
 					paths = append(paths, &snapshots.HostPath{App: id, Path: folder})
 				}
@@ -369,6 +369,16 @@ func (p *Plan) findHostPaths() {
 		record.Recovery.Began, record.Recovery.HostPaths = time.Now().Unix(), paths
 		return true
 	})
+}
+
+// hostPathAdvice says how to get back the files of a host path.
+func hostPathAdvice(list []*snapshots.Snapshot, folder string) string {
+	for _, one := range slices.Backward(list) {
+		if one.Path == folder {
+			return fmt.Sprintf("Afterwards, `%s --host=HOST` restores those of %s from %s", one.RestoreCommand(), one.Host, formatTime(one.Time))
+		}
+	}
+	return "The path has no snapshot, so copy them first"
 }
 
 func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error {

@@ -252,7 +252,9 @@ func TestPlanNamesHostPaths(t *testing.T) {
 	}}}}}}
 	record, _ := proto.Marshal(&snapshots.Record{Recovery: &snapshots.Recovery{Until: 1}})
 	p.State.Entries = []*local.Entry{{Key: snapshots.RegistryKey, Value: record}}
-	if p.findHostPaths(); len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "/db writes to the host path /srv/db") {
+	p.findHostPaths([]*snapshots.Snapshot{{Id: "older", Path: "/srv/db"}, {Id: "last", Path: "/srv/db"}, {Id: "other", Path: "/srv/other"}})
+	if len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "/db writes to the host path /srv/db") ||
+		!strings.Contains(p.warnings[0], "troupe snapshot restore last ") {
 		t.Errorf("the warnings are %q", p.warnings)
 	}
 	if paths := recordIn(p.State.Entries).Recovery.HostPaths; len(paths) != 1 || paths[0].Path != "/srv/db" {

@@ -109,6 +109,10 @@ func Choose(status *snapshots.Status, volume, choice string) (*snapshots.Snapsho
 		if list[at].Volume == "" {
 			return nil, cli.NotFound(fmt.Errorf("%s is a snapshot of the masters' state, not of a volume; see `troupe snapshot list %s`", choice, volume))
 		}
+		if list[at].Path != "" {
+			return nil, cli.NotFound(errors.New(cli.Printable(fmt.Sprintf("%s is a snapshot of the host path %s, not of a volume; an admin restores it with `%s`",
+				choice, list[at].Volume, list[at].RestoreCommand()))))
+		}
 		return list[at], nil
 	}
 	if _, err := time.Parse(time.DateOnly, choice); err == nil {
@@ -147,6 +151,6 @@ func Shrinking(list []*snapshots.Snapshot, one *snapshots.Snapshot) string {
 	if earlier == nil || one.Volume == "" {
 		return ""
 	}
-	return cli.Printable(fmt.Sprintf("%s had shrunk to %s before its snapshot %s. The last one with the data is the %s; `troupe volume restore %[1]s --snapshot=%[5]s` restores that",
-		one.Volume, units.FormatSize(one.Bytes), one.Id, Describe(earlier), earlier.Id))
+	return cli.Printable(fmt.Sprintf("%s had shrunk to %s before its snapshot %s. The last one with the data is the %s; `%s` restores that",
+		one.Volume, units.FormatSize(one.Bytes), one.Id, Describe(earlier), earlier.RestoreCommand()))
 }

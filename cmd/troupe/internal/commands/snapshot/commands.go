@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -30,9 +31,11 @@ func NewCommand(keys DataKeys) *cobra.Command {
 		Use:   "snapshot",
 		Short: "Save volumes and the masters' state outside the cluster",
 		Long: `After "troupe snapshot setup", the agents save all named volumes every night with the program restic, and the state of the
-masters within an hour after a change. "troupe volume restore --snapshot" restores a volume.`,
+masters within an hour after a change. They also save the host paths to which apps and jobs write, under names such as
+host1:/srv/uploads. "troupe volume restore --snapshot" restores a volume, and "troupe snapshot restore" a host path.`,
 	}
 	command.AddCommand(newSetupCommand(keys), newListCommand(), newCreateCommand(), newDeleteCommand(), newCheckCommand(), newPruneCommand(), newAcceptCommand())
+	command.AddCommand(newRestoreCommand(), newDeclineCommand())
 	return command
 }
 
@@ -40,6 +43,9 @@ masters within an hour after a change. "troupe volume restore --snapshot" restor
 func volumeIn(args []string) (string, error) {
 	if len(args) == 0 {
 		return "", nil
+	}
+	if snapshots.IsPathName(args[0]) {
+		return path.Clean(args[0]), nil
 	}
 	if name := appid.Absolute(args[0]); name != "/" {
 		return name, nil
@@ -71,7 +77,7 @@ var columns = []cli.Column[*snapshots.Snapshot]{
 		return "automatic"
 	}},
 	{Name: "GENERATION", Text: func(one *snapshots.Snapshot) string {
-		if one.Volume == "" {
+		if one.Volume == "" || one.Path != "" {
 			return "-"
 		}
 		return fmt.Sprint(one.Generation)
@@ -132,8 +138,8 @@ func newCreateCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "create [VOLUME]",
 		Short: "Take snapshots now",
-		Long: `Take a snapshot of a volume and of the other volumes of its apps. Without an argument, save all volumes and the state of the
-masters. These snapshots are kept until "troupe snapshot delete".`,
+		Long: `Take a snapshot of a volume, and of the other volumes and the host paths of its apps. Without an argument, save everything,
+including the state of the masters. These snapshots are kept until "troupe snapshot delete".`,
 		Args: cli.Arguments(0, 1, ""),
 	}
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
@@ -163,6 +169,14 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 	end()
 	for _, one := range outcome.Snapshots {
 		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", snapshotapi.Describe(one), units.FormatSize(one.AddedBytes), pauseOf(one))
+		isSaved := func(at string) bool {
+			return slices.ContainsFunc(slices.Concat(status.Snapshots, outcome.Snapshots), func(other *snapshots.Snapshot) bool {
+				return other.Volume == snapshots.PathName(one.Host, at)
+			})
+		}
+		for _, gap := range one.Gaps(status.Settings, isSaved) {
+			fmt.Fprintln(command.ErrOrStderr(), "warning:", cli.Printable(gap))
+		}
 		if former, err := snapshotapi.Choose(status, one.Volume, "latest"); err == nil {
 			if text := snapshotapi.Shrinking([]*snapshots.Snapshot{former}, one); text != "" {
 				fmt.Fprintln(command.ErrOrStderr(), "warning:", text)

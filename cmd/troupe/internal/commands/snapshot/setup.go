@@ -59,6 +59,8 @@ snapshots after the masters are lost.`,
 	set.Uint32Var(settings.Defaults.Keep.Weekly, "keep_weekly", "number of earlier weeks whose last snapshot is kept")
 	set.Uint32Var(settings.Defaults.Keep.Monthly, "keep_monthly", "number of earlier months whose last snapshot is kept")
 	set.BoolVar(&settings.AppendOnly, "append_only", "never remove anything from the repository")
+	command.Flags().StringArrayVar(&settings.SkippedPaths, "skip_path", nil, "host path that isn't saved; can be repeated")
+	command.Flags().StringArrayVar(&settings.LivePaths, "live_path", nil, "host path that is read without a pause; can be repeated")
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) (err error) {
 		if target.Repository == "" || *kit == "" {
 			return cli.UsageError{Err: errors.New("expected --to with the repository, and --kit with a file to write")}
@@ -72,6 +74,23 @@ snapshots after the masters are lost.`,
 		}
 		target.Password = passwordOf(next.DataKey)
 		return setUp(command, leader, keys, settings, next, *kit)
+	})
+	return command
+}
+
+func newDeclineCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "decline",
+		Short: "Confirm that the cluster needs no snapshots",
+		Long:  `End the warning of "troupe trouble" that backups aren't set up. "troupe snapshot setup" remains possible.`,
+		Args:  cli.NoArguments,
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
+		_, err := snapshotapi.Request(command.Context(), leader, "decline", &snapshots.Decline{})
+		if err == nil {
+			_, err = fmt.Fprintln(command.OutOrStdout(), "declined snapshots; the loss of a disk loses its data")
+		}
+		return err
 	})
 	return command
 }

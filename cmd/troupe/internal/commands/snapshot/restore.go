@@ -1,0 +1,56 @@
+package snapshot
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+func newRestoreCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "restore ID --to=FOLDER",
+		Short: "Restore the files of a host path into a new folder",
+		Long: `Restore a snapshot of a host path into a folder that doesn't exist yet. No app is changed or restarted: to use the files, stop
+the app, and move them into its path. This requires the level admin for /. For volumes, see "troupe volume restore".`,
+		Example: "  troupe snapshot restore 1a2b3c4d --to=/srv/uploads.restored",
+		Args:    cli.Arguments(1, 1, "the ID of a snapshot"),
+	}
+	folder := command.Flags().String("to", "", "absolute path of the folder to create on the host")
+	host := command.Flags().String("host", "", "host name of the agent to restore on; by default that of the snapshot")
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		if !path.IsAbs(*folder) {
+			return cli.UsageError{Err: errors.New("expected --to with the absolute path of a new folder")}
+		}
+		status, err := snapshotapi.Status(command.Context(), leader)
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return one.Id == args[0] })
+		if at < 0 {
+			return cli.NotFound(fmt.Errorf("there is no snapshot %q; see `troupe snapshot list`", args[0]))
+		}
+		one := status.Snapshots[at]
+		request := &snapshots.RestoreSnapshot{Id: one.Id, Folder: *folder, Agent: &snapshots.Agent{Host: cmp.Or(*host, one.Host)}}
+		end := cli.ShowActivity(func() string { return "restoring the files" })
+		_, err = snapshotapi.Request(command.Context(), leader, "restore", request)
+		if end(); err != nil {
+			return err
+		}
+		for _, omitted := range one.Omitted {
+			fmt.Fprintln(command.ErrOrStderr(), "warning: the snapshot lacks the other file system at", cli.Printable(omitted))
+		}
+		_, err = fmt.Fprintf(command.OutOrStdout(), "restored the %s, into %s\n", snapshotapi.Describe(one),
+			cli.Printable(snapshots.PathName(request.Agent.Host, path.Clean(*folder))))
+		return err
+	})
+	return command
+}
