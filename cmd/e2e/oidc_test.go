@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// Users log in at a real OpenID Connect provider, with the web UI and with `troupe login`. ACLs apply to their groups.
+// Users log in at a real OpenID Connect provider, with the web UI and with `troupe login`. Without a grant, they have only
+// what rules of the ACLs allow their groups.
 func TestProviderLogin(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -21,7 +22,8 @@ func TestProviderLogin(t *testing.T) {
 	write(t, known, "ann secret\n")
 	write(t, key, "a key for all daemons\n")
 	write(t, rules, `{"update_quotas": [{"principals": {"values": ["group:ops"]}, "roles": {"type": "ANY"}},
-		{"principals": {"type": "NONE"}, "roles": {"type": "ANY"}}]}`)
+		{"principals": {"type": "NONE"}, "roles": {"type": "ANY"}}],
+		"get_quotas": [{"principals": {"values": ["group:ops"]}, "roles": {"type": "ANY"}}]}`)
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--credentials="+known, "--acls="+rules, "--jwt_secret_key="+key,
 		"--admins=ann", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--oidc_issuer="+issuer, "--oidc_client_id=troupe")
 
@@ -63,7 +65,7 @@ func TestProviderLogin(t *testing.T) {
 	if !strings.Contains(end, "Logged in as nils@example.com until") {
 		t.Fatal(end)
 	}
-	if got := troupe(t, env, "quota", "set", "dev", "--limit=cpus:2"); got.status != 5 || !strings.Contains(got.stderr, "update_quotas") {
+	if got := troupe(t, env, "quota", "set", "dev", "--limit=cpus:2"); got.status != 5 || !strings.Contains(got.stderr, "has no grant") {
 		t.Errorf("another user: %v", got)
 	}
 
