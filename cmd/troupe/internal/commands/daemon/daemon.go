@@ -185,7 +185,7 @@ func (f *masterFlags) find(log zerolog.Logger, logFile string) (node.MasterOptio
 	}
 	options.Place, wrongPlace = f.place(others, "")
 	if wrongPlace == nil && options.Election != nil && f.defaultsToLoopback() {
-		wrongPlace = missingAddress("the agents in ZooKeeper's registry may be on other hosts")
+		wrongPlace = missingAddress("ip", "the agents in ZooKeeper's registry may be on other hosts")
 	}
 	if wrongPlace == nil {
 		options.Quorum, wrongPlace = f.members(&options.Place)

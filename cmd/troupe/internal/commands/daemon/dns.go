@@ -29,7 +29,7 @@ func newDNSCommand(line []string) *cobra.Command {
 _web._tcp.marathon.mesos to their ports. A name exists while its task runs.
 
 Settings come from flags or from a config.json of Mesos-DNS; flags take precedence.`,
-		Example: `  troupe dns --master=10.0.0.1:5050 --port=8053
+		Example: `  troupe dns --master=10.0.0.1:5050 --port=8053 --listener=0.0.0.0 --http_listener=127.0.0.1
   dig -p 8053 @127.0.0.1 leader.mesos`,
 		Args: cli.NoArguments,
 	}
@@ -43,6 +43,9 @@ Settings come from flags or from a config.json of Mesos-DNS; flags take preceden
 			return cli.PrintMesosVersion(command)
 		}
 		unknown, err := f.complete()
+		if err == nil {
+			err = f.checkListeners()
+		}
 		if err != nil {
 			return cli.UsageError{Err: err}
 		}

@@ -24,7 +24,7 @@ type dnsFlags struct {
 	*loggingFlags
 	way            cli.AccessFlags
 	master         cli.MasterFlags
-	file           string
+	file, defaults string
 	config         clusterdns.Config
 	authentication string
 	site           *siteFlags
@@ -38,7 +38,11 @@ func newDNSFlags(set *flags.Set) *dnsFlags {
 	f := &dnsFlags{set: set, loggingFlags: defineLoggingFlags(set), way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterFlags(set), config: clusterdns.DefaultConfig()}
 	f.site = defineSiteFlags(set)
 	c := &f.config
+	if !hasOriginalName() {
+		c.Listener, c.HTTPListener = loopbackIP, loopbackIP
+	}
 	set.PathVar(&f.file, "config", "Mesos-DNS configuration file (default: "+dnsConfigFile+", if it exists)")
+	set.PathVar(&f.defaults, "defaults", "file in the same format with defaults for settings that --config doesn't have")
 	set.TextFunc("domain", c.Domain, "domain suffix of all names", flags.Into(&c.Domain, clusterdns.ParseDomain))
 	set.TextVar(&c.Listener, "listener", "IP address to listen on for DNS queries")
 	set.Uint16Var(&c.Port, "port", "DNS port")
@@ -102,6 +106,11 @@ func (f *dnsFlags) complete() (unknown []string, err error) {
 			return nil, err
 		}
 		f.config.File = f.file
+	}
+	if f.defaults != "" {
+		if _, err = readDNSConfig(f.set, f.defaults); err != nil {
+			return nil, err
+		}
 	}
 	return unknown, f.derive()
 }

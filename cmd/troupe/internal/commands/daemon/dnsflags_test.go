@@ -140,3 +140,36 @@ func TestFailedFrameworkLookupIsRepeated(t *testing.T) {
 		}
 	}
 }
+
+// A name server listens on loopback by default, unless that would cut it off from its cluster. The package's service keeps all addresses.
+func TestDNSDefaultsToLoopback(t *testing.T) {
+	const remote, packaged = "--master=192.0.2.1:5050", " --defaults=../../../../package/files/defaults/dns.json"
+	file := filepath.Join(t.TempDir(), "dns.json")
+	if err := os.WriteFile(file, []byte(`{"listener": "127.0.0.2"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for arguments, want := range map[string]string{
+		"--master=127.0.0.1:5050": "127.0.0.1 127.0.0.1",
+		remote:                    "flag --listener is required",
+		"--master=zk://joe:secret@192.0.2.1:2181/m": "flag --listener is required",
+		remote + " --listener=0.0.0.0":              "flag --http_listener is required",
+		remote + " --listener=0.0.0.0 --no-http-on": "0.0.0.0 127.0.0.1",
+		remote + packaged:                           "0.0.0.0 0.0.0.0",
+		remote + packaged + " --config=" + file:     "127.0.0.2 0.0.0.0",
+	} {
+		f := newDNSFlags(flags.On(pflag.NewFlagSet("dns", pflag.ContinueOnError)))
+		if err := f.set.Parse(strings.Fields(arguments + " --no-external-on")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.complete(); err != nil {
+			t.Fatal(err)
+		}
+		got := f.config.Listener + " " + f.config.HTTPListener
+		if err := f.checkListeners(); err != nil {
+			got = err.Error()
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %s, want %s", arguments, got, want)
+		}
+	}
+}

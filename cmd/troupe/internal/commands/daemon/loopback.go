@@ -31,14 +31,14 @@ func isRemote(address string) bool {
 // requireLocalPeers returns an error if one of the addresses in the flags of a daemon on loopback is remote.
 func requireLocalPeers(peers ...string) error {
 	if at := slices.IndexFunc(peers, isRemote); at >= 0 {
-		return missingAddress("its flags name " + cli.Printable(peers[at]))
+		return missingAddress("ip", "its flags name "+cli.Printable(peers[at]))
 	}
 	return nil
 }
 
-func missingAddress(cause string) error {
-	return fmt.Errorf("flag --ip is required, because %s. Set it to this host's address in a trusted network, "+
-		"to 0.0.0.0 for all addresses, or to %s for this host only", cause, loopbackIP)
+func missingAddress(flag, cause string) error {
+	return fmt.Errorf("flag --%s is required, because %s. Set it to this host's address in a trusted network, "+
+		"to 0.0.0.0 for all addresses, or to %s for this host only", flag, cause, loopbackIP)
 }
 
 // loopbackFile is an empty file in a work directory. It means that no other host has been able to reach the daemon with this state.
@@ -48,7 +48,7 @@ const loopbackFile = "only-loopback"
 // address. Its agents or executors couldn't reach it.
 func (f *listenFlags) checkFormerAddress(workDir string, hasState bool) error {
 	if _, err := os.Stat(filepath.Join(workDir, loopbackFile)); err != nil && hasState && f.defaultsToLoopback() {
-		return cli.UsageError{Err: missingAddress(workDir + " has the state of a daemon that may have listened on another address")}
+		return cli.UsageError{Err: missingAddress("ip", workDir+" has the state of a daemon that may have listened on another address")}
 	}
 	return nil
 }
@@ -85,4 +85,23 @@ func (f *serviceFlags) defaultToLoopback(instance *driver.Instance) error {
 		peers = append(peers, instance.Ensemble.Servers...)
 	}
 	return requireLocalPeers(peers...)
+}
+
+// checkListeners returns an error if a name server for a remote cluster would listen only on loopback by default.
+func (f *dnsFlags) checkListeners() error {
+	if hasOriginalName() {
+		return nil
+	}
+	source, err := f.master.Source(cli.Access{})
+	if err != nil || !slices.ContainsFunc(slices.Concat(f.config.Masters, election.Likely(source)), isRemote) {
+		return err
+	}
+	const cause = "its cluster has other hosts"
+	switch {
+	case f.config.DNSOn && !f.set.Changed("listener"):
+		return missingAddress("listener", cause)
+	case f.config.HTTPOn && !f.set.Changed("http_listener"):
+		return missingAddress("http_listener", cause)
+	}
+	return nil
 }
