@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	marathonpb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -18,7 +19,11 @@ func scopeLabels(job *pb.Job) *mesos.Labels {
 	for _, use := range job.Secrets() {
 		scope.Sources = append(scope.Sources, use.Source)
 	}
-	return scope.AddTo(nil)
+	if !job.IsComposeService() {
+		return scope.AddTo(nil)
+	}
+	// Masters and agents hide the commands of tasks with this label from viewers.
+	return scope.AddTo(&mesos.Labels{Labels: []*mesos.Label{{Key: new(marathonpb.ComposeLabel), Value: new("job")}}})
 }
 
 // filesOf returns one element for each volume of a job.

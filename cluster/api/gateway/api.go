@@ -137,7 +137,7 @@ func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, c
 	addAcceptance(call, r)
 	// The plans of other clients contain hidden values on purpose.
 	if (who.Level("/") >= rights.Deployer || !access.OnlyReads(r)) && variables.AreHidden(call) {
-		a.SendError(w, web.Refuse(http.StatusUnprocessableEntity, "A variable has the value "+rights.HiddenValue+
+		a.SendError(w, web.Refuse(http.StatusUnprocessableEntity, "A variable or a command has the value "+rights.HiddenValue+
 			", because the definition was read without the permission to change it. Set the real value, or read the definition again"))
 		return answer, false
 	}

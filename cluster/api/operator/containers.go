@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
@@ -91,7 +92,7 @@ func (a *Agent) Running(ctx context.Context, who rights.Set, chosen func(*local.
 		if owner, _ := a.View.OwnerOf(executor.ContainerId.GetValue()); !who.MayFor(rights.ViewContainer, owner) {
 			continue
 		}
-		list = append(list, Container{Executor: executor})
+		list = append(list, Container{Executor: variables.HideFrom(who, executor)})
 	}
 	// Reading a container's statistics from the kernel takes some time, so it uses all CPUs.
 	var readers errgroup.Group

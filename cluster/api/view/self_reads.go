@@ -126,10 +126,10 @@ func (r *localRun) shown(who rights.Set, of *localFramework) (tasks state.Tasks)
 func (f *localFramework) appendTo(dst []byte, who rights.Set) []byte {
 	active, completed := []byte{'['}, []byte{'['}
 	for run := range f.visible(who) {
-		if run.fact.Completed {
-			completed = state.AppendLocalExecutor(state.Separate(completed), run.fact, run.shown(who, f))
+		if seen := withVisibleValues(who, f.fact.GetFramework(), run.fact); seen.Completed {
+			completed = state.AppendLocalExecutor(state.Separate(completed), seen, run.shown(who, f))
 		} else {
-			active = state.AppendLocalExecutor(state.Separate(active), run.fact, run.shown(who, f))
+			active = state.AppendLocalExecutor(state.Separate(active), seen, run.shown(who, f))
 		}
 	}
 	return state.AppendLocalFramework(dst, who.VisibleInfo(f.fact.Framework), append(active, ']'), append(completed, ']'))

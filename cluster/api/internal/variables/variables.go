@@ -1,4 +1,5 @@
-// Package variables hides the values of environment variables from users who may not change an app, a job or a task.
+// Package variables hides the values of environment variables from users who may not change an app, a job or a task. It treats files in
+// definitions, and the commands of Compose services, like variables.
 //
 //	if !who.SeesVariables(framework) {
 //		task = variables.Hide(task)
@@ -28,7 +29,7 @@ import (
 // variables, and never modifies it.
 func Hide[M proto.Message](message M) M {
 	if found, isList := any(message).(*marathon.AppsFound); isList {
-		return any(hideInApps(found, func(*marathon.App) bool { return false })).(M)
+		return any(hideInApps(found, func(proto.Message) bool { return false })).(M)
 	}
 	if !contains(message, func(string) bool { return true }) {
 		return message
@@ -65,16 +66,17 @@ func contains(message proto.Message, matches func(value string) bool) (found boo
 
 // hideInApps returns the same copy of a definition each time, because the API caches the encodings of up to ten
 // thousand apps by their addresses.
-func hideInApps(found *marathon.AppsFound, except func(*marathon.App) bool) *marathon.AppsFound {
+func hideInApps(found *marathon.AppsFound, except func(proto.Message) bool) *marathon.AppsFound {
 	hidden := shallowCopy(found)
 	hidden.Apps = slices.Clone(found.Apps)
 	for i, status := range found.Apps {
-		if except(status.App) {
-			continue
+		app, rollout := status.App, hideExcept(status.Rollout, except)
+		if !except(app) {
+			app = hiddenApp(app)
 		}
-		if app := hiddenApp(status.App); app != status.App {
+		if app != status.App || rollout != status.Rollout {
 			hidden.Apps[i] = shallowCopy(status)
-			hidden.Apps[i].App = app
+			hidden.Apps[i].App, hidden.Apps[i].Rollout = app, rollout
 		}
 	}
 	return hidden
@@ -113,6 +115,9 @@ func visit(message protoreflect.Message, f visitor) {
 		return
 	}
 	if visitOwn := holders[message.Descriptor().FullName()]; visitOwn != nil {
+		visitOwn(message.Interface(), f)
+	}
+	if visitOwn := commandHolders[message.Descriptor().FullName()]; visitOwn != nil {
 		visitOwn(message.Interface(), f)
 	}
 	for _, field := range fieldsWithVariables(message.Descriptor()) {
@@ -222,5 +227,5 @@ func reachesVariables(message protoreflect.MessageDescriptor, seen map[protorefl
 			return true
 		}
 	}
-	return holders[message.FullName()] != nil
+	return holders[message.FullName()] != nil || commandHolders[message.FullName()] != nil
 }

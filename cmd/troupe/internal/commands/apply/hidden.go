@@ -13,7 +13,7 @@ import (
 // Marathon and Chronos show the values of variables only to users who may change them. Other users can compare the rest
 // of a definition, but nothing may be written from such a comparison.
 
-const notCompared = "values of variables are hidden from you and were not compared"
+const notCompared = "values of variables or commands are hidden from you and were not compared"
 
 // hasHiddenValues reports whether a definition from the cluster lacks the values of its variables.
 func hasHiddenValues(fields map[string]any) bool {
@@ -23,7 +23,7 @@ func hasHiddenValues(fields map[string]any) bool {
 
 // hiddenError explains why a command can't continue without the values.
 func hiddenError(kind, id string) error {
-	return cli.Refused(fmt.Errorf("%s %s: the values of its variables are hidden, because you may not change it; use credentials that allow changes%s",
+	return cli.Refused(fmt.Errorf("%s %s: the values of its variables or commands are hidden, because you may not change it; use credentials that allow changes%s",
 		kind, cli.Printable(id), cli.HostCredentialHint()))
 }
 
