@@ -101,7 +101,8 @@ func (g *Guard) GrantWarning(r *http.Request, changes []Grant) string {
 	var unknown []string
 	for _, change := range changes {
 		name := change.Principal
-		if change.Level > rights.None && !IsToken(name) && !strings.HasPrefix(name, groupPrefix) && g.Grants.Credentials.secret(name) == nil {
+		isUser := !IsToken(name) && !strings.HasPrefix(name, groupPrefix)
+		if change.Level > rights.None && isUser && g.Grants.Credentials.secret(name) == nil {
 			unknown = append(unknown, name)
 		}
 	}
@@ -161,7 +162,7 @@ func (e *editor) checkFirst(name string) error {
 		return invalid("%s is a host, a service, a reader or in --admins, and can't get a grant; create a token or a credential for the user", name)
 	case e.grants == nil || !e.grants.Permissive || strings.HasPrefix(name, groupPrefix):
 	case e.grants.Credentials.secret(name) != nil || !e.grants.Provider:
-		return invalid("mesos-master gives %s all permissions without a grant; to limit credentials, set --admins on all masters", name)
+		return invalid("as in Mesos, these masters give %s all permissions without a grant; to limit credentials, set --admins on each", name)
 	}
 	return nil
 }

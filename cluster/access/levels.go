@@ -67,8 +67,8 @@ func (g *Guard) AdmitsAdmin(r *http.Request, endpoint string) bool {
 	}
 	who, _ := g.identify(authenticators, "", r)
 	rule, _ := Find(g.Group, endpoint)
-	return !slices.Contains(g.Disabled, endpoint) && !who.isUndecided() && !who.IsBalancer() &&
-		g.allows(who, rule, endpoint) && g.ownLevels(who)["/"] == rights.Admin
+	isEligible := !slices.Contains(g.Disabled, endpoint) && !who.isUndecided() && !who.IsBalancer()
+	return isEligible && g.allows(who, rule, endpoint) && g.ownLevels(who)["/"] == rights.Admin
 }
 
 func (g *Guard) ownLevels(who Principal) map[string]rights.Level {

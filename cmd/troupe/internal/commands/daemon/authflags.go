@@ -284,8 +284,8 @@ func (f *masterAuthFlags) checkAdmins(options *node.MasterOptions) error {
 	if at := slices.IndexFunc(grants.Admins, func(name string) bool { return strings.Contains(name, ":") }); at >= 0 {
 		return fmt.Errorf("flag --admins can't list tokens or groups; run `troupe access grant %s admin /`", cli.Printable(grants.Admins[at]))
 	}
-	isNeeded := slices.ContainsFunc(grants.Credentials.Principals(), func(name string) bool { return !slices.Contains(grants.Services, name) })
-	isNeeded = isNeeded || isClosed && len(grants.Services) == 0
+	isUser := func(name string) bool { return !slices.Contains(grants.Services, name) }
+	isNeeded := slices.ContainsFunc(grants.Credentials.Principals(), isUser) || isClosed && len(grants.Services) == 0
 	// A master that stores nothing and accepts all changes has no cluster from which anyone could be locked out.
 	hasCluster := options.WorkDir != "" || isClosed || f.agents || f.frameworks
 	if isNeeded && hasCluster && len(grants.Admins) == 0 && !grants.Permissive {
