@@ -89,8 +89,10 @@ func TestComposePreview(t *testing.T) {
 		t.Error("the backup contains a variable of the purged jobs")
 	}
 
-	// The defaults of `app run` are named when they hurt.
-	p.succeeds("the image exposes port 8000.*--port=8000", "app", "run", "wide", "--image="+p.image, "--command=sleep 999", "--cpus=3", "--domain=a.example.com", "--detach")
+	// The defaults of `app run` are named when they hurt. With the volume of its image, the app would stop first.
+	stateless := "--file=" + writeTemporary(t, []byte(`{"labels": {"TROUPE_ANONYMOUS_VOLUMES": ""}}`))
+	p.succeeds("the image exposes port 8000.*--port=8000", "app", "run", "wide", stateless, "--image="+p.image,
+		"--command=sleep 999", "--cpus=3", "--domain=a.example.com", "--detach")
 	p.await("/wide +1/1", "app", "list")
 	p.succeeds("the update will wait.*--force --cpus=0.1", "app", "update", "wide", "--env=A=1", "--force", "--detach")
 
