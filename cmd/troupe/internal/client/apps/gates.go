@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/explain"
@@ -14,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -28,14 +28,14 @@ func explainNotCreated(ctx context.Context, client marathonapi.Client, id string
 	if rest.CodeOf(missing) != calls.CodeNotCreated {
 		return nil, missing
 	}
-	for _, a := range slices.Backward(client.Aborts(ctx)) {
-		if strings.HasSuffix(missing.Error(), a.GetReason()) {
-			e := &explain.Explanation{About: "app", ID: id, Name: id, Summary: "It doesn't exist."}
-			e.Because("failed", "it was not created, because "+text.FirstLine(a.GetReason()), "Fix its definition and apply it again.").Task = a.GetTaskId()
-			return e, nil
+	e := &explain.Explanation{About: "app", ID: id, Name: id, Summary: "It doesn't exist."}
+	failed := e.Because("failed", text.FirstLine(missing.Error()), "Fix its definition and apply it again.")
+	for _, a := range client.Aborts(ctx) {
+		if a.GetAppId() == appid.Absolute(id) {
+			failed.Text, failed.Task = "it was not created, because "+text.FirstLine(a.GetReason()), a.GetTaskId()
 		}
 	}
-	return nil, missing
+	return e, nil
 }
 
 // gateOf returns an app of a deployment that waits at a gate, with the state of the gate; otherwise an empty app.

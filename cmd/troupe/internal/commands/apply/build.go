@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -331,14 +332,17 @@ func sourceFolder(s document.Source, node *yaml.Node) (folder string, found bool
 	return folder, filepath.IsLocal(given.Value) && folder != s.Resolve(".")
 }
 
-// withBuildAdvice suggests --build if a service with the key build has failed to pull its image. Compose would have built the image in that
-// case.
-func withBuildAdvice(failure error, services []change) error {
+// withBuildAdvice suggests --build if a service with the key build has failed to pull its image, or for an unknown cause. Compose would
+// have built an image that it can't pull.
+func withBuildAdvice(err error, failure *pb.Failure, services []change) error {
+	if task := failure.GetTask(); task != nil && !task.GetTermination().LacksImage() {
+		return err
+	}
 	for _, c := range services {
-		image, _ := field(c.definition.fields, "container", "docker", "image").(string)
-		if failure != nil && c.definition.unbuilt && strings.Contains(failure.Error(), "pull image '"+image) {
-			return fmt.Errorf("%w\nTo build the image %s from its source code, add --build to the next apply", failure, image)
+		if c.definition.unbuilt && c.ID == cmp.Or(failure.GetAbort().GetAppId(), failure.GetAppId()) {
+			image, _ := field(c.definition.fields, "container", "docker", "image").(string)
+			return fmt.Errorf("%w\nTo build the image %s from its source code, add --build to the next apply", err, image)
 		}
 	}
-	return failure
+	return err
 }

@@ -61,7 +61,7 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 		case part.State == pb.Part_REFUSED:
 			return withStoredSecrets(err, partChanges, stored)
 		case err != nil:
-			return withBuildAdvice(p.withSecretAdvice(ctx, err, partChanges), partChanges)
+			return withBuildAdvice(p.withSecretAdvice(ctx, err, partChanges), part.Failure, partChanges)
 		}
 		result.undeployed = slices.DeleteFunc(result.undeployed, func(c change) bool { return slices.Contains(idsOf(partChanges), c.ID) })
 		if part.State != pb.Part_WAITING {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -91,8 +92,9 @@ func quorumTroubles(all []surveyed, known []*trouble.Trouble) (found []*trouble.
 	var reasons []string
 	for _, one := range all {
 		reason := cmp.Or(one.shown.GetWaiting(), one.shown.GetProblem())
+		host, _, _ := net.SplitHostPort(one.address)
 		if reason == "" || slices.ContainsFunc(known, func(t *trouble.Trouble) bool {
-			return t.Kind == trouble.KindMasterOutside && strings.Contains(t.Text, one.address)
+			return t.Kind == trouble.KindMasterOutside && slices.Contains(t.Hosts, host)
 		}) {
 			continue
 		}
