@@ -1640,9 +1640,14 @@ type ClusterVersions struct {
 	// The IDs of the deactivated agents, sorted. Like the quotas, they are here because services wait for changes.
 	DeactivatedAgents []string `protobuf:"bytes,6,rep,name=deactivated_agents,json=deactivatedAgents" json:"deactivated_agents,omitempty"`
 	// Only for Marathon: the hosts whose agents have reported their firewalls to this master, sorted.
-	Firewalls     []*HostFirewall `protobuf:"bytes,7,rep,name=firewalls" json:"firewalls,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Firewalls []*HostFirewall `protobuf:"bytes,7,rep,name=firewalls" json:"firewalls,omitempty"`
+	// Only for Marathon: what holds for the hosts of all agents. Both are false while an agent hasn't reported its host.
+	// No host closes the ports in routing.FirewalledPortsLabel.
+	FirewalledPortsOpen bool `protobuf:"varint,8,opt,name=firewalled_ports_open,json=firewalledPortsOpen" json:"firewalled_ports_open,omitempty"`
+	// All hosts close the ports in routing.PrivatePortsLabel.
+	PrivatePortsClosed bool `protobuf:"varint,9,opt,name=private_ports_closed,json=privatePortsClosed" json:"private_ports_closed,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ClusterVersions) Reset() {
@@ -1722,6 +1727,20 @@ func (x *ClusterVersions) GetFirewalls() []*HostFirewall {
 		return x.Firewalls
 	}
 	return nil
+}
+
+func (x *ClusterVersions) GetFirewalledPortsOpen() bool {
+	if x != nil {
+		return x.FirewalledPortsOpen
+	}
+	return false
+}
+
+func (x *ClusterVersions) GetPrivatePortsClosed() bool {
+	if x != nil {
+		return x.PrivatePortsClosed
+	}
+	return false
 }
 
 type HostFirewall struct {
@@ -3327,7 +3346,7 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x11revisions_changed\x18P \x01(\v2\x1d.troupe.wire.RevisionsChangedH\x00R\x10revisionsChangedB\b\n" +
 	"\x06answerJ\x04\bF\x10G\",\n" +
 	"\fListVersions\x12\x1c\n" +
-	"\tframework\x18\x01 \x01(\tR\tframework\"\xbd\x03\n" +
+	"\tframework\x18\x01 \x01(\tR\tframework\"\xa3\x04\n" +
 	"\x0fClusterVersions\x125\n" +
 	"\aservers\x18\x01 \x03(\v2\x1b.troupe.local.ServerVersionR\aservers\x12#\n" +
 	"\rusual_version\x18\x02 \x01(\tR\fusualVersion\x12!\n" +
@@ -3335,7 +3354,9 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\fother_agents\x18\x04 \x03(\v2..troupe.local.ClusterVersions.OtherAgentsEntryR\votherAgents\x12/\n" +
 	"\x06quotas\x18\x05 \x03(\v2\x17.troupe.local.RoleQuotaR\x06quotas\x12-\n" +
 	"\x12deactivated_agents\x18\x06 \x03(\tR\x11deactivatedAgents\x128\n" +
-	"\tfirewalls\x18\a \x03(\v2\x1a.troupe.local.HostFirewallR\tfirewalls\x1a>\n" +
+	"\tfirewalls\x18\a \x03(\v2\x1a.troupe.local.HostFirewallR\tfirewalls\x122\n" +
+	"\x15firewalled_ports_open\x18\b \x01(\bR\x13firewalledPortsOpen\x120\n" +
+	"\x14private_ports_closed\x18\t \x01(\bR\x12privatePortsClosed\x1a>\n" +
 	"\x10OtherAgentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +

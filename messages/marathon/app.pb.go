@@ -141,6 +141,7 @@ type App struct {
 	// definition changes, so that an upgrade doesn't replace tasks or change new ones. 1: normal form and ports as in
 	// Marathon. 2: external volumes are exclusive; containers of pods have their own limits and use the entrypoint of
 	// their image. 3: checks of a port with a domain send the headers of a visitor, and the port must accept connections.
+	// 4: private ports need no firewall; protected apps and Compose services close their ports by default.
 	Rules         *int32 `protobuf:"varint,73,opt,name=rules" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

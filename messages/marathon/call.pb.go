@@ -1880,7 +1880,7 @@ func (x *PlannedChange) GetWarnings() []*VolumeEffect {
 	return nil
 }
 
-// What a change of an app means for the data in a named volume.
+// What a change of an app means for the data in a named volume, or for the app as a whole.
 type VolumeEffect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume, the path of a host, or else the app.

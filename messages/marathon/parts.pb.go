@@ -1611,7 +1611,7 @@ type PortMapping struct {
 	NetworkNames []string `protobuf:"bytes,7,rep,name=network_names,json=networkNames" json:"network_names,omitempty"`
 	// The only IPv4 address of the host on which hostPort is published. Without it, all. Example: 127.0.0.1
 	HostIp *string `protobuf:"bytes,8,opt,name=host_ip,json=hostIp" json:"host_ip,omitempty"`
-	// Open hostPort only to the cluster's hosts, if the firewall of its host rejects incoming connections by default.
+	// Open hostPort only to the cluster's hosts. With false, it also stays open in a Compose service or a protected app.
 	Private       *bool `protobuf:"varint,9,opt,name=private" json:"private,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -21,12 +21,13 @@ const (
 	// FixedPortsLabel lists the ports in the task's resources that its definition has chosen. Confined containers of all
 	// groups can reach them.
 	FixedPortsLabel = "troupe.fixed_ports"
-	// PrivatePortsLabel lists the ports that only the cluster's hosts can reach, if the firewall of the task's host rejects
-	// incoming connections by default, or its agent has --close_private_ports.
+	// PrivatePortsLabel lists the ports that only the cluster's hosts can reach, at least if the firewall of the task's host rejects
+	// incoming connections by default. ClosesWithoutFirewall decides about other hosts.
 	PrivatePortsLabel = "troupe.private_ports"
-	// ProtectedPortsLabel lists the private ports that are closed also without a firewall, because their clients must pass
-	// the checks of a load balancer.
+	// ProtectedPortsLabel lists the private ports that are closed on all hosts.
 	ProtectedPortsLabel = "troupe.protected_ports"
+	// FirewalledPortsLabel lists the private ports that are closed only on a host with a firewall.
+	FirewalledPortsLabel = "troupe.firewalled_ports"
 )
 
 // WithListedPorts returns labels in which the one with this key lists the ports. Without ports, there is no such label.
@@ -50,6 +51,15 @@ func ListsPort(labels *mesos.Labels, key string, port uint32) bool {
 	return slices.ContainsFunc(labels.GetLabels(), func(label *mesos.Label) bool {
 		return label.GetKey() == key && slices.Contains(items(label.GetValue()), strconv.Itoa(int(port)))
 	})
+}
+
+// ClosesWithoutFirewall reports whether a port of a task admits only the cluster's hosts if its host has no firewall. Versions of apps from
+// before 0.5.0 have private ports that are neither protected nor firewalled. The host decides about these; see PortReport.ClosesPrivatePorts.
+func ClosesWithoutFirewall(labels *mesos.Labels, port uint32, closesPrivatePorts bool) bool {
+	if ListsPort(labels, FirewalledPortsLabel, port) {
+		return false
+	}
+	return ListsPort(labels, ProtectedPortsLabel, port) || closesPrivatePorts && ListsPort(labels, PrivatePortsLabel, port)
 }
 
 // PortGroups returns the groups of a task in the sense of Reaches: that of its definition, and those on the network.
@@ -89,7 +99,7 @@ type PortReport struct {
 	Addresses []netip.Addr
 	// HasFirewall means that the host rejects incoming connections by default.
 	HasFirewall bool
-	// ClosesPrivatePorts means that private ports admit only the cluster, also without a firewall.
+	// ClosesPrivatePorts means that the private ports of versions from before 0.5.0 admit only the cluster, also without a firewall.
 	ClosesPrivatePorts bool
 	// Machine is the name that load balancers on this host report. It is empty unless the agent has read the firewall.
 	Machine string
@@ -141,6 +151,8 @@ type AppPort struct {
 	Access PortAccess `json:"access"`
 	// Isolated means that the confined containers of other groups can't reach it, whatever Access is.
 	Isolated bool `json:"isolated"`
+	// Firewalled means that Access is AccessCluster only because the host has a firewall, and a Compose file names no address.
+	Firewalled bool `json:"firewalled,omitempty"`
 }
 
 // PortAccess names the clients of a port.
@@ -150,7 +162,7 @@ type PortAccess string
 const (
 	// AccessHost: the port is published only on a loopback address.
 	AccessHost PortAccess = "host"
-	// AccessCluster: the port is private, and the host has a firewall.
+	// AccessCluster: the port admits only the cluster's hosts and their containers.
 	AccessCluster PortAccess = "cluster"
 	// AccessProtected is like AccessCluster, for a port of the ProtectedPortsLabel on a host without a firewall.
 	AccessProtected PortAccess = "protected"

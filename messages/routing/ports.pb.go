@@ -32,7 +32,7 @@ type HostReport struct {
 	Machine string `protobuf:"bytes,3,opt,name=machine" json:"machine,omitempty"`
 	// Those of the ports 80 and 443 that the firewall closes.
 	ClosedWebPorts []uint32 `protobuf:"varint,4,rep,packed,name=closed_web_ports,json=closedWebPorts" json:"closed_web_ports,omitempty"`
-	// Private ports admit only the cluster, also without a firewall.
+	// The private ports of versions from before 0.5.0 admit only the cluster, also without a firewall.
 	ClosesPrivatePorts bool `protobuf:"varint,5,opt,name=closes_private_ports,json=closesPrivatePorts" json:"closes_private_ports,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
