@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/apitest"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -138,6 +139,32 @@ func TestFirewallsForMarathon(t *testing.T) {
 		body := bodyOf(t, request(m, http.MethodPost, "/instances", `{"versions":{"framework":"`+framework+`"}}`, "Content-Type", "application/json"))
 		if strings.Contains(string(body), `"firewalls":[{"host":"edge","closed_ports":[443]}]`) != want {
 			t.Errorf("%s gets %s", framework, body)
+		}
+	}
+}
+
+// Marathon learns whether the new rules for ports change anything on the hosts. Without a report, it must assume so.
+func TestPortFiltersForMarathon(t *testing.T) {
+	for _, c := range []struct {
+		host                          *routing.HostReport
+		version                       string
+		firewalledOpen, privateClosed bool
+	}{
+		{nil, "0.5.0+7", false, false},
+		{&routing.HostReport{}, "0.5.0+7", true, false},
+		{&routing.HostReport{HasFirewall: true}, "0.5.0+7", false, true},
+		{&routing.HostReport{ClosesPrivatePorts: true}, "0.5.0+7", true, true},
+		{&routing.HostReport{ClosesPrivatePorts: true}, "0.4.0+6", false, true},
+	} {
+		node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return nil, nil })
+		m := NewMaster(MasterConfig{Messenger: node.Messenger(), Actor: actors.PID{Name: "master", Address: apitest.Address}, Build: goldenBuild})
+		agent := &local.AgentChanged{
+			Agent: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("S1")}, Hostname: new("host1")}, Host: c.host, TroupeVersion: c.version,
+		}
+		facts := []*local.MasterFact{{Fact: &local.MasterFact_Agent{Agent: agent}}}
+		m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: facts})
+		if open, closed := m.view.PortFilters(); open != c.firewalledOpen || closed != c.privateClosed {
+			t.Errorf("%v of %s: got %t, %t", c.host, c.version, open, closed)
 		}
 	}
 }

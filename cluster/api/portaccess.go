@@ -47,9 +47,8 @@ func portsOfTask(task *mesos.Task, host *routing.HostReport) (ports []routing.Ap
 		switch listed, _ := routing.FindHostPort(task.Labels, mapping.GetHostPort(), mapping.GetProtocol()); {
 		case listed.Address.IsLoopback():
 			clients = routing.AccessHost
-		case host != nil && !host.GetHasFirewall() && routing.ListsPort(task.Labels, routing.ProtectedPortsLabel, mapping.GetHostPort()):
-			clients = routing.AccessProtected
-		case (host.GetHasFirewall() || host.GetClosesPrivatePorts()) && routing.ListsPort(task.Labels, routing.PrivatePortsLabel, mapping.GetHostPort()):
+		case host.GetHasFirewall() && routing.ListsPort(task.Labels, routing.PrivatePortsLabel, mapping.GetHostPort()),
+			host != nil && routing.ClosesWithoutFirewall(task.Labels, mapping.GetHostPort(), host.ClosesPrivatePorts):
 			clients = routing.AccessCluster
 		case !host.GetHasFirewall():
 			clients = routing.AccessAnyone
@@ -67,9 +66,11 @@ func portsOfTask(task *mesos.Task, host *routing.HostReport) (ports []routing.Ap
 		unmapped = routing.AccessFirewall
 	}
 	for _, number := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(held), maps.Keys(published))))) {
+		isFirewalled := routing.ListsPort(task.Labels, routing.FirewalledPortsLabel, uint32(number))
 		ports = append(ports, routing.AppPort{
 			TaskID: task.GetTaskId().GetValue(), Port: number, Access: cmp.Or(published[number], unmapped),
-			Isolated: slices.Contains(held, number) && !routing.ListsPort(task.Labels, routing.FixedPortsLabel, uint32(number)),
+			Isolated:   slices.Contains(held, number) && !routing.ListsPort(task.Labels, routing.FixedPortsLabel, uint32(number)),
+			Firewalled: isFirewalled && published[number] == routing.AccessCluster,
 		})
 	}
 	return ports
@@ -107,7 +108,7 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 		found = append(found, &trouble.Trouble{
 			Kind: "firewall_bypassed", Affected: []string{"agent " + hostname}, AffectedCount: 1,
 			Text: fmt.Sprintf("published ports bypass the firewall of host %s, so anyone can reach them: %s; "+
-				"to admit only the cluster's hosts, set private: true in their portMappings", m.hostLabel(hostname), ports),
+				"to admit only the cluster's hosts, set private: true in their portMappings, or name no address in `ports` of Compose", m.hostLabel(hostname), ports),
 		})
 	}
 	return found

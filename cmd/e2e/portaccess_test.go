@@ -13,14 +13,16 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/network/router/routertest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// On a host with a firewall, the port of `app run` is closed to other machines, and a fixed one is reported. Confined apps
-// on the bridge and on the network troupe reach only the chosen ports of their own group.
+// The port of `app run` and those of a protected app are closed to other machines. On a host with a firewall, so is a port of Compose
+// without an address, and an open one is reported. Confined apps on the bridge and on the network troupe reach only the chosen ports of
+// their own group.
 func TestWhoReachesPorts(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
@@ -119,20 +121,45 @@ func TestWhoReachesPorts(t *testing.T) {
 		}
 	}
 
-	// Without a firewall, only the private port of an app with a protected domain stays closed.
+	stack := func(ports string) string {
+		file := filepath.Join(t.TempDir(), "compose.yaml")
+		write(t, file, fmt.Sprintf(`{name: shop, services: {db: {image: %q, ports: [%q]},
+  admin: {image: %[1]q, ports: ["31007:80"], labels: {TROUPE_DOMAIN: admin.localhost, TROUPE_ALLOW: 127.0.0.1}}}}`, image, ports))
+		return file
+	}
+	c.expect(0, "", "apply "+stack("0.0.0.0:31006:80"))
+	published, admin := addressOf("/shop/db"), addressOf("/shop/admin")
+	eventually(t, "another machine reaches the port with an address", func() error { return dial(published) })
+	c.expect(cli.StatusRefused, "closes port 31006 to machines outside the cluster", "apply "+stack("31006:80"))
+	const note = "port 31006 of /shop/db is private: only the cluster's hosts reach it, because its host has a firewall"
+	c.expect(0, note, "apply --accept=close-port:/shop/db "+stack("31006:80"))
+	c.await(note, "why /shop/db")
+	published = addressOf("/shop/db")
+	eventually(t, "the cluster reaches the port of Compose", func() error { return reaches("/prod/fixed", published) })
+	if dial(published) == nil {
+		t.Error("another machine reaches the port of Compose")
+	}
+
+	// Without a firewall, only the port of Compose opens.
 	if output, err := exec.Command("nft", "delete table inet wall").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
-	c.await("  anyone\n", "app show /prod/db")
-	c.expect(0, "open only to the cluster's hosts", "app run /prod/admin --port=80 --cpus=0.1 --mem=32 --domain=admin.localhost --allow=127.0.0.1 --image="+image)
-	admin := addressOf("/prod/admin")
+	c.await("  anyone\n", "app show /shop/db")
+	c.await("  cluster\n", "app show /prod/db")
+	c.await("port 31007 of /shop/admin is private: only the cluster's hosts reach it, because its domains are protected", "why /shop/admin")
 	eventually(t, "the cluster reaches the protected port", func() error { return reaches("/prod/fixed", admin) })
 	for _, host := range []string{"198.51.100.1", "[2001:db8::1]"} {
 		at := strings.NewReplacer("198.51.100.1", host).Replace
-		eventually(t, "another machine reaches the private port at "+host, func() error { return dial(at(db)) })
-		if dial(at(admin)) == nil {
-			t.Errorf("another machine reaches the protected port at %s", host)
+		eventually(t, "another machine reaches the port of Compose at "+host, func() error { return dial(at(published)) })
+		for _, closed := range []string{at(db), at(admin)} {
+			if dial(closed) == nil {
+				t.Errorf("another machine reaches %s", closed)
+			}
 		}
 	}
-	c.await("without the protection of its domains", "app update /staging/bridged --domain=open.localhost --allow=127.0.0.1")
+
+	// Agents can't close the ports of an app on the host's network.
+	c.expect(0, "without the protection of its domains",
+		"app run /prod/host --cpus=0.1 --mem=32 --domain=open.localhost --allow=127.0.0.1 --file="+writeTemporary(t, []byte(
+			`{"id": "/prod/host", "cmd": "exec busybox httpd -f -p $PORT0"}`)))
 }

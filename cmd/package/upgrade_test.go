@@ -24,17 +24,19 @@ const releasedCommands = "/opt/released"
 const publishedPorts = `(.kind == "firewall_bypassed")`
 
 // Three hosts of the previous release are upgraded by the steps of docs/operations/upgrading.md, while the application of TestApplication
-// serves requests. No request fails, no task restarts, private ports stay closed, and the commands of both versions work in between.
+// serves requests. No request fails, no task restarts, ports stay open or closed, and the commands of both versions work in between.
 func TestUpgradeFromRelease(t *testing.T) {
 	hosttest.Slow(t, "upgrades")
 	a := newUpgradedApplication(t)
 	a.first.enter(upgrading, "troupe backup cluster.backup") // goBack would otherwise restore the apps that only watch the upgrade.
+	a.runFormerApps()
 	a.duringFailedUpdate(func() {
 		ports := a.watchPorts()
 		defer ports.stopProbing()
 		a.upgrade(ports)
 		ports.finish()
 	})
+	a.keepFormerPorts()
 	a.rebootAll()
 	a.goBack()
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,7 +19,7 @@ type watchedPorts struct {
 	stopProbing func()
 }
 
-// startFirewall admits machines outside the cluster only to the balancer. Agents close private ports only on hosts with a firewall.
+// startFirewall admits machines outside the cluster only to the balancer. The private ports of 0.4.0 are closed only on such hosts.
 func (h *host) startFirewall() {
 	h.RunInNetwork("nft add table inet wall ; add chain inet wall input { type filter hook input priority 0 ; policy drop ; } ; " +
 		"add rule inet wall input iif lo accept ; add rule inet wall input ct state established,related accept ; " +
@@ -108,4 +109,62 @@ func (w *watchedPorts) isOpen(ctx context.Context, address string, timeout time.
 		connection.Close()
 	}
 	return err == nil
+}
+
+// formerStack has a published port, which the present rules would close on a host with a firewall.
+const formerStack = `mkdir -p former; cat > former/compose.yaml <<END
+services:
+  db: {image: busybox, init: true, command: "busybox httpd -f -p 80", ports: ["6379:80"], environment: {BUILD: %s}}
+END
+troupe apply former/compose.yaml`
+
+// runFormerApps lets the release create a service with a published port, and an app with a private one. Both can move to any host.
+func (a *upgradedApplication) runFormerApps() {
+	a.first.Await(fmt.Sprintf(formerStack, "one"))
+	a.first.MustRun("troupe app run former/cache --image=busybox --port=80 --cpus=0.01 --mem=32 --command='" + servePort + "'")
+	a.checkFormerPorts(a.first, nil)
+}
+
+// checkFormerPorts waits until both apps run outside a lost host, which can be nil, and probes their ports from outside the cluster.
+func (a *upgradedApplication) checkFormerPorts(from, lost *host) {
+	probe := &watchedPorts{site: a.site}
+	if published := a.addressOf(from, "former/db", lost); !probe.isOpen(a.t.Context(), published, time.Minute) {
+		a.t.Errorf("the published port %s is closed", published)
+	}
+	if private := a.addressOf(from, "former/cache", lost); probe.isOpen(a.t.Context(), private, 3*time.Second) {
+		a.t.Errorf("the private port %s is open", private)
+	}
+}
+
+// addressOf returns the port of an app's only instance, when it accepts connections from the cluster.
+func (a *upgradedApplication) addressOf(from *host, app string, lost *host) string {
+	running := a.awaitInstances(from, app, "run", func(all []instance) bool {
+		return len(all) == 1 && (lost == nil || all[0].Host != lost.address)
+	})
+	const port = `troupe app show %s -o json | jq -er 'first(.tasks[] | select(.host == "%s" and .state == "TASK_RUNNING")) | .ports[0]'`
+	number := strings.TrimSpace(from.Await(fmt.Sprintf(port, app, running[0].Host)))
+	from.Await(fmt.Sprintf("timeout 3 bash -c ': </dev/tcp/%s/%s'", running[0].Host, number))
+	return running[0].Host + ":" + number
+}
+
+// keepFormerPorts checks that the ports stay as they were after the upgrade, after an unchanged file, and after the loss of their hosts.
+// Only an accepted change closes the published one.
+func (a *upgradedApplication) keepFormerPorts() {
+	a.first.MustRun(fmt.Sprintf(formerStack, "one"))
+	a.checkFormerPorts(a.first, nil)
+	for _, app := range []string{"former/db", "former/cache"} {
+		a.step("lose the host of "+app, anyFails, func() {
+			address := a.addressOf(a.first, app, nil)
+			lost := a.hosts[slices.IndexFunc(a.hosts, func(h *host) bool { return strings.HasPrefix(address, h.address+":") })]
+			lost.PowerOff()
+			a.checkFormerPorts(a.other(lost), lost)
+			a.awaitReturn(lost, lost.startFirewall)
+		})
+	}
+	a.first.refused(fmt.Sprintf(formerStack, "two"), 5, "close-port:/former/db")
+	a.first.MustRun(fmt.Sprintf(formerStack, "two") + " --accept=close-port:/former/db")
+	if address := a.addressOf(a.first, "former/db", nil); (&watchedPorts{site: a.site}).isOpen(a.t.Context(), address, 3*time.Second) {
+		a.t.Errorf("the port %s is open after the change", address)
+	}
+	a.first.MustRun("troupe app delete former/db && troupe app delete former/cache")
 }

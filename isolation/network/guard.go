@@ -105,7 +105,7 @@ func (g *Guard) Add(ctx context.Context, added GuardedContainer) error {
 	if g == nil {
 		return nil
 	}
-	c := newGuarded(added, false)
+	c := g.newGuarded(added, false)
 	if c.needsFilter() { // The container may have brought a bridge with it.
 		if err := g.readHost(); err != nil {
 			return err
@@ -129,7 +129,7 @@ func (g *Guard) Recover(running GuardedContainer) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.containers[container.Key(running.Order.GetContainerId())] = newGuarded(running, true)
+	g.containers[container.Key(running.Order.GetContainerId())] = g.newGuarded(running, true)
 	g.notify()
 }
 

@@ -454,22 +454,26 @@ func TestGuardClosesPrivatePorts(t *testing.T) {
 	})
 }
 
-// With ClosePrivate, a private port is closed without a firewall, also that of a running container.
+// Without a firewall, a protected port is closed and a firewalled one is open. ClosePrivate decides only about other private ports, also
+// those of a running container.
 func TestGuardClosesPrivatePortsWithoutFirewall(t *testing.T) {
 	s := newGuardScene(t)
 	s.setTable(registered, nil)
 	cache, public := s.launch("/shop", 31000, routing.PrivatePortsLabel), s.launch("/blog", 31001)
-	s.await(reached, s.other, stranger+":0", here+":31000")
+	protected := s.launch("/shop", 31002, routing.PrivatePortsLabel, routing.ProtectedPortsLabel)
+	firewalled := s.launch("/shop", 31003, routing.PrivatePortsLabel, routing.FirewalledPortsLabel)
+	s.await(reached, s.other, stranger+":0", here+":31000", here+":31003")
+	s.await(dropped, s.other, stranger+":0", here+":31002")
 
 	s.closePrivate = true
-	s.restartAgent(cache, public)
-	s.await(dropped, s.other, stranger+":0", here+":31000")
-	s.await(reached, s.other, there+":0", here+":31000")
-	s.await(reached, s.other, stranger+":0", here+":31001")
+	s.restartAgent(cache, public, protected, firewalled)
+	s.await(dropped, s.other, stranger+":0", here+":31000", here+":31002")
+	s.await(reached, s.other, there+":0", here+":31000", here+":31002")
+	s.await(reached, s.other, stranger+":0", here+":31001", here+":31003")
 	if report := s.guard.newReport(); report.HasFirewall || !report.ClosesPrivatePorts {
 		t.Errorf("the report is %+v", report)
 	}
-	for c, want := range map[*sceneContainer]string{cache: "31000", public: ""} { // The engines then relay no IPv6 to it.
+	for c, want := range map[*sceneContainer]string{cache: "31000", public: "", firewalled: ""} { // The engines then relay no IPv6 to it.
 		order, err := HostPorts{ClosePrivate: true}.Admit(c.Order)
 		got := ""
 		for _, label := range order.GetLabels().GetLabels() {

@@ -35,7 +35,7 @@ type guarded struct {
 	isUnread bool
 }
 
-func newGuarded(c GuardedContainer, isRecovered bool) *guarded {
+func (g *Guard) newGuarded(c GuardedContainer, isRecovered bool) *guarded {
 	labels, info := c.Order.GetLabels(), c.Order.GetContainer()
 	group := rights.GroupOf(cmp.Or(c.Order.GetTaskId().GetValue(), c.Order.GetExecutorId().GetValue()), labels)
 	c.Addresses = slices.DeleteFunc(slices.Clone(c.Addresses), func(address netip.Addr) bool { return !address.Is4() })
@@ -45,7 +45,7 @@ func newGuarded(c GuardedContainer, isRecovered bool) *guarded {
 			created.privatePorts = append(created.privatePorts, firewall.Port{
 				Container: uint16(mapping.GetContainerPort()), Protocol: cmp.Or(strings.ToLower(mapping.GetProtocol()), "tcp"),
 				// Only root can write filters. Other agents send no reports, so the master shows their ports as open.
-				Protected: os.Geteuid() == 0 && routing.ListsPort(labels, routing.ProtectedPortsLabel, mapping.GetHostPort()),
+				Protected: os.Geteuid() == 0 && routing.ClosesWithoutFirewall(labels, mapping.GetHostPort(), g.options.ClosePrivate),
 			})
 		}
 	}
@@ -81,7 +81,7 @@ func (g *Guard) policyOf(c *guarded) (policy firewall.Policy) {
 
 // clusterOnlyPorts returns the ports of a container that are closed to clients outside the cluster.
 func (g *Guard) clusterOnlyPorts(c *guarded) []firewall.Port {
-	if g.host.hasFirewall || g.options.ClosePrivate {
+	if g.host.hasFirewall {
 		return slices.Clone(c.privatePorts)
 	}
 	return slices.DeleteFunc(slices.Clone(c.privatePorts), func(port firewall.Port) bool { return !port.Protected })

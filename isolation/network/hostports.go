@@ -24,7 +24,7 @@ import (
 type HostPorts struct {
 	// Named is --named_ports: containers can have ports outside their resources.
 	Named bool
-	// ClosePrivate is --close_private_ports: private ports admit only the cluster, also without a firewall.
+	// ClosePrivate is the setting close_private_ports of a host from 0.4.0; see routing.ClosesWithoutFirewall.
 	ClosePrivate bool
 	// Reserved returns the ports of services that may be stopped now, with the name of each service; optional. A port's
 	// address is the one on which the service listens.
@@ -61,11 +61,11 @@ func (h HostPorts) Admit(order *local.LaunchContainer) (*local.LaunchContainer, 
 	return order, nil
 }
 
-// withProtectedPorts lists all private ports as protected, so that no engine relays IPv6 clients to them.
+// withProtectedPorts lists the ports that ClosePrivate closes as protected, so that no engine relays IPv6 clients to them.
 func withProtectedPorts(order *local.LaunchContainer) *local.LaunchContainer {
 	var private []uint16
 	for _, mapping := range routing.PortMappings(order.GetContainer()) {
-		if routing.ListsPort(order.GetLabels(), routing.PrivatePortsLabel, mapping.GetHostPort()) {
+		if routing.ClosesWithoutFirewall(order.GetLabels(), mapping.GetHostPort(), true) {
 			private = append(private, uint16(mapping.GetHostPort()))
 		}
 	}

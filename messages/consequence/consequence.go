@@ -33,10 +33,12 @@ const (
 	LoseMajority = "lose-majority"
 	// LoseAccess means that a user can no longer use the cluster.
 	LoseAccess = "lose-access"
+	// ClosePort means that machines outside the cluster no longer reach a port of an app.
+	ClosePort = "close-port"
 )
 
 // Kinds lists all kinds.
-var Kinds = []string{DeleteData, LeaveData, SecondWriter, LoseMajority, LoseAccess}
+var Kinds = []string{DeleteData, LeaveData, SecondWriter, LoseMajority, LoseAccess, ClosePort}
 
 // New returns a consequence with a formatted text.
 func New(kind, subject, format string, args ...any) *Consequence {

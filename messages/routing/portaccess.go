@@ -54,7 +54,7 @@ func ListsPort(labels *mesos.Labels, key string, port uint32) bool {
 }
 
 // ClosesWithoutFirewall reports whether a port of a task admits only the cluster's hosts if its host has no firewall. Versions of apps from
-// before 0.5.0 have private ports that are neither protected nor firewalled. The host decides about these; see PortReport.ClosesPrivatePorts.
+// before 0.5.0 have private ports that are neither protected nor firewalled. PortReport.ClosesPrivatePorts decides about these.
 func ClosesWithoutFirewall(labels *mesos.Labels, port uint32, closesPrivatePorts bool) bool {
 	if ListsPort(labels, FirewalledPortsLabel, port) {
 		return false
@@ -164,8 +164,6 @@ const (
 	AccessHost PortAccess = "host"
 	// AccessCluster: the port admits only the cluster's hosts and their containers.
 	AccessCluster PortAccess = "cluster"
-	// AccessProtected is like AccessCluster, for a port of the ProtectedPortsLabel on a host without a firewall.
-	AccessProtected PortAccess = "protected"
 	// AccessFirewall: the task uses the host's network, so the rules of its firewall apply.
 	AccessFirewall PortAccess = "firewall"
 	// AccessAnyone: the host has no firewall, or has not reported one.

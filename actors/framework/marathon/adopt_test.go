@@ -43,7 +43,9 @@ func TestAdopted(t *testing.T) {
 	decode(entries[0], record)
 	decode(entries[2], whole)
 	a := &app{record: record}
-	if now := a.definition(); now.GetRole() != "dev" || now.GetRules() != definition.PresentRules || now.Networks[0].GetMode() != definition.ModeHost || now.PortDefinitions[0].GetPort() != 10005 {
+	now := a.definition()
+	isNormal := now.GetRules() == 3 && now.Networks[0].GetMode() == definition.ModeHost
+	if now.GetRole() != "dev" || !isNormal || now.PortDefinitions[0].GetPort() != 10005 {
 		t.Errorf("the app is %v", now)
 	}
 	i := New(Config{}).restoreInstance(a, whole)

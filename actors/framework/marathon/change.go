@@ -193,7 +193,7 @@ func (m *Marathon) change(asked *pb.AppChange) (definition.Change, *pb.Refused) 
 		c.After = proto.CloneOf(old)
 		return c, nil
 	}
-	c.After = m.settings.Complete(c, asked, m.newRole(c.ID, m.groups))
+	c.After = m.settingsForChanges().Complete(c, asked, m.newRole(c.ID, m.groups))
 	if asked.Declared && c.Before != nil {
 		definition.SetInstances(c.After, c.DeclaredInstances())
 		c.Resumes = m.hasInterruptedUpdate(m.apps.Get(c.ID))

@@ -100,7 +100,7 @@ func (m *Marathon) planned(s *framework.Session, changes []definition.Change) *p
 		if c.PullsNewImage() {
 			planned.Changes[n].NewImages = c.Images
 		}
-		planned.Changes[n].Volumes = slices.Concat(m.unusedVolumeEffects(c), m.scalingEffects(c))
+		planned.Changes[n].Volumes = slices.Concat(m.unusedVolumeEffects(c), m.scalingEffects(c), m.closedPortEffects(c))
 	}
 	m.addPlannedGates(planned.Changes, changes)
 	m.volumeView().AddEffects(planned.Changes, changes)

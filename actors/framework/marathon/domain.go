@@ -151,16 +151,11 @@ func (m *Marathon) leaveRoutes(s *framework.Session, i *instance) {
 
 // portOfDomain returns the port of a domain in a definition: its index or, on a container network, an undeclared number.
 func portOfDomain(d ingress.Domain, def *pb.App) (index, number *int32, found bool) {
-	ports, own := definition.PortsOf(def), def.Networks[0].GetMode() == definition.ModeContainer
-	wanted, err := strconv.ParseUint(d.Port, 10, 16)
-	isNumber := err == nil && wanted > 0
-	for n, p := range ports {
-		matches := d.Port == "" || p.Name == d.Port || isNumber && p.Declared == int32(wanted)
-		if matches && strings.Contains(cmp.Or(p.Protocol, "tcp"), "tcp") && (p.Published || own) {
-			return new(int32(n)), nil, true
-		}
+	if n := definition.DomainPort(def, d.Port); n >= 0 {
+		return new(int32(n)), nil, true
 	}
-	return nil, new(int32(wanted)), isNumber && own
+	wanted, err := strconv.ParseUint(d.Port, 10, 16)
+	return nil, new(int32(wanted)), err == nil && wanted > 0 && def.Networks[0].GetMode() == definition.ModeContainer
 }
 
 // backend returns the address at which the instance serves a domain; empty if its version doesn't.

@@ -23,7 +23,7 @@ func (m *Marathon) edit(c definition.Change) (definition.Change, *pb.Refused) {
 	if m.historyOf(a).DeletedAt > version { // Versions are times.
 		return c, refusal.Outdated("%s was deleted and created again during your edit; edit it again", c.ID)
 	}
-	merged, err := m.settings.Merge(c, base, m.newRole(c.ID, m.groups))
+	merged, err := m.settingsForChanges().Merge(c, base, m.newRole(c.ID, m.groups))
 	if err != nil {
 		return c, refusal.Outdated("%s %v", c.ID, err)
 	}

@@ -147,7 +147,7 @@ func (m *Marathon) unfold(s *framework.Session, next *regrouping, group *pb.Grou
 		}
 		next.list("app", c.ID)
 		c.Before = m.apps.Get(c.ID).definition()
-		c.After = m.settings.Complete(c, asked, role)
+		c.After = m.settingsForChanges().Complete(c, asked, role)
 		next.changes = append(next.changes, c)
 		apps[c.ID] = true
 	}

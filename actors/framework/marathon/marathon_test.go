@@ -172,6 +172,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			w.role = "prod"
 		}
 		w.region, w.master = argument(t, d, "region"), argument(t, d, "master")
+		w.isUpgrading = d.HasArg("upgrading")
 		if d.HasArg("adopted") {
 			w.rename(t)
 		}

@@ -39,6 +39,14 @@ func (m *Marathon) followVersions(s *framework.Session, versions *local.ClusterV
 	}
 }
 
+// settingsForChanges withholds the rules for closed ports while Marathon 0.4.0 can still lead, because it would launch tasks with open
+// ones. Agents of 0.4.0 enforce the rules.
+func (m *Marathon) settingsForChanges() definition.Settings {
+	settings := m.settings
+	settings.KeepsPortRules = !m.records.Splits && version.Outdated(m.versions, version.SplitRecords.Level) != ""
+	return settings
+}
+
 // checkWrite refuses changes that the store can't take in one write. The write contains each new definition, and the deployment's copy of
 // the former one.
 func (m *Marathon) checkWrite(changes []definition.Change) *pb.Refused {

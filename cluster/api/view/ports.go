@@ -5,6 +5,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/porttable"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // TasksWithPorts returns the tasks on registered agents that have ports of their hosts and have not terminated.
@@ -35,4 +36,27 @@ func (v *OfMaster) HostReports() map[string]*routing.HostReport {
 		}
 	}
 	return reports
+}
+
+// PortFilters returns the fields firewalled_ports_open and private_ports_closed of local.ClusterVersions.
+func (v *OfMaster) PortFilters() (firewalledOpen, privateClosed bool) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	reported := 0
+	firewalledOpen, privateClosed = true, true
+	for node := range v.agents.Read {
+		if node.fact == nil {
+			continue
+		}
+		host := node.fact.GetHost()
+		if host == nil {
+			return false, false
+		}
+		// Agents of 0.4.0 treat firewalled ports like other private ones.
+		closesFirewalled := host.HasFirewall || host.ClosesPrivatePorts && version.Level(node.fact.TroupeVersion) <= version.Floor
+		firewalledOpen, privateClosed = firewalledOpen && !closesFirewalled, privateClosed && (host.HasFirewall || host.ClosesPrivatePorts)
+		reported++
+	}
+	isComplete := reported > 0 && v.recovering.Len() == 0
+	return firewalledOpen && isComplete, privateClosed && isComplete
 }

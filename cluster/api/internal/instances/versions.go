@@ -31,6 +31,7 @@ func (s *Server) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 		versions.Quotas, versions.DeactivatedAgents = s.quotasFor(access.Rights(r)), s.View.DeactivatedAgents()
 		if s.KindByName(framework) == service.Marathon {
 			versions.Firewalls = s.Firewalls()
+			versions.FirewalledPortsOpen, versions.PrivatePortsClosed = s.View.PortFilters()
 		}
 		digest := digestOf(versions)
 		if digest != r.Header.Get(calls.DigestHeader) || !sleep.UntilNext(waiting, digestInterval) {

@@ -28,6 +28,7 @@ func comparableForm(a *pb.App) *pb.App {
 	a = proto.CloneOf(a)
 	pb.Canonicalize(a)
 	indexPorts(a)
+	normalizePrivate(a)
 	a.Instances, a.Version, a.VersionInfo, a.Rules = nil, nil, nil, nil
 	if IsPod(a) {
 		a.Pod.Scaling = nil

@@ -20,6 +20,8 @@ type Settings struct {
 	Bridge string
 	// DefaultNetwork is the default network for containers. If it is empty, apps must specify one.
 	DefaultNetwork string
+	// KeepsPortRules means that the servers in the cluster may not enforce closedPortRules, so no further app gets them.
+	KeepsPortRules bool
 
 	// replacedAtOnce is the default unreachableStrategy, which all apps share.
 	replacedAtOnce *structpb.Value
@@ -27,7 +29,7 @@ type Settings struct {
 
 // NewSettings returns the settings with these fields.
 func NewSettings(executor, bridge, defaultNetwork string) Settings {
-	return Settings{executor, bridge, defaultNetwork, atOnce()}
+	return Settings{Executor: executor, Bridge: bridge, DefaultNetwork: defaultNetwork, replacedAtOnce: atOnce()}
 }
 
 // Clients can express the same definition in several ways: with deprecated fields, without optional fields, or with
@@ -35,16 +37,25 @@ func NewSettings(executor, bridge, defaultNetwork string) Settings {
 // fields. Clients also receive this form, and sending it back doesn't change the app.
 
 // PresentRules is the current value of App.rules.
-const PresentRules = 3
+const PresentRules = 4
 
 // Complete returns the normal form of a client's definition. The given role is the default.
 func (s Settings) Complete(c Change, asked *pb.AppChange, role string) *pb.App {
-	if c.Before != nil && c.Before.GetRules() != PresentRules {
-		if same := s.define(c, asked, role, c.Before.GetRules()); equalDefinitions(c.Before, same) {
+	rules := int32(PresentRules)
+	if s.KeepsPortRules {
+		rules = max(closedPortRules-1, c.Before.GetRules())
+	}
+	if c.Before != nil && c.Before.GetRules() != rules {
+		if same := s.defineChange(c, asked, role, c.Before.GetRules()); equalDefinitions(c.Before, same) {
 			return same
 		}
 	}
-	after := s.define(c, asked, role, PresentRules)
+	return s.defineChange(c, asked, role, rules)
+}
+
+// defineChange is like define, and adds the default that depends on the former definition.
+func (s Settings) defineChange(c Change, asked *pb.AppChange, role string, rules int32) *pb.App {
+	after := s.define(c, asked, role, rules)
 	// Two copies of a database would destroy its files. An unchanged app keeps its strategy, because a new one would restart it.
 	hasDefault := asked.Declared && asked.App.GetUpgradeStrategy() == nil
 	if hasDefault && mayOverlapOnHost(after) && (c.Before == nil || !equalDefinitions(c.Before, after)) {
@@ -84,10 +95,10 @@ func (s Settings) define(of Change, asked *pb.AppChange, role string, rules int3
 	return after
 }
 
-// Adopt normalizes a definition. Its port lists are complete, even if they are empty.
+// Adopt normalizes a definition. Its port lists are complete, even if they are empty. Its ports stay open, because its tasks keep running.
 func (s Settings) Adopt(id string, given *pb.App, role string) *pb.App {
 	asked := &pb.AppChange{App: given, Whole: true, Fields: []string{"portDefinitions", "container.portMappings"}}
-	after := s.define(Change{ID: id}, asked, role, PresentRules)
+	after := s.define(Change{ID: id}, asked, role, closedPortRules-1)
 	after.Version, after.VersionInfo = given.Version, given.VersionInfo
 	return after
 }

@@ -16,8 +16,8 @@ type Port struct {
 	Fixed     int32
 	// Address is the only address of the host on which it is published; empty means all.
 	Address string
-	// Private: only the cluster's hosts can reach it, if its host has a firewall.
-	Private bool
+	// Private and Public mean that the field private is true or false. AccessOf returns the effect.
+	Private, Public bool
 	// Container is the port in the container's own network; 0 means the same as the host port.
 	Container int32
 	// Declared is the port number in the definition.
@@ -48,7 +48,7 @@ func PortsOf(a *pb.App) []Port {
 		ports = append(ports, Port{
 			Published: p.HostPort != nil, Fixed: p.GetHostPort(), Container: p.GetContainerPort(), Declared: p.GetContainerPort(),
 			Service: p.GetServicePort(), Protocol: p.GetProtocol(), Name: p.GetName(), Labels: p.GetLabels(),
-			Networks: p.GetNetworkNames(), Address: p.GetHostIp(), Private: p.GetPrivate(),
+			Networks: p.GetNetworkNames(), Address: p.GetHostIp(), Private: p.GetPrivate(), Public: p.Private != nil && !*p.Private,
 		})
 	}
 	return ports

@@ -135,7 +135,7 @@ func validatePrivate(p *refusal.Problems, at string, a *pb.App, mapping *pb.Port
 	case !mapping.GetPrivate():
 	case mapping.HostPort == nil:
 		p.Add(at+"/private", "the port is not published; add a hostPort, which can be 0")
-	case len(a.Networks) > 1 || a.Networks[0].GetMode() != ModeBridge && SharedNetwork(a) == nil:
+	case !canClosePorts(a):
 		p.Add(at+"/private", "a private port needs the mode %s, or the network %s as the only one", ModeBridge, routing.Name)
 	case slices.ContainsFunc(a.Container.PortMappings, conflicts):
 		p.Add(at+"/private", "another mapping of this port is not private; make both private, or neither")

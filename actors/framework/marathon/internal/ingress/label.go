@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -20,19 +21,15 @@ type Domain struct {
 }
 
 // DomainsOf returns the domains in the labels of a definition, followed by its redirects. They may be invalid.
-func DomainsOf(definition *pb.App) (specs []Domain) {
+func DomainsOf(def *pb.App) (specs []Domain) {
 	for _, label := range []string{pb.DomainLabel, pb.RedirectLabel} {
-		list := definition.GetLabels()[label]
+		list := def.GetLabels()[label]
 		if list == "" {
 			break
 		}
 		for item := range strings.SplitSeq(list, ",") {
-			item, path := strings.TrimSpace(item), ""
-			if at := strings.Index(item, "/"); at >= 0 && !strings.Contains(item, "://") {
-				item, path = item[:at], strings.TrimSuffix(item[at:], "/")
-			}
-			name, port, _ := strings.Cut(item, ":")
-			specs = append(specs, Domain{strings.ToLower(name), port, path, label == pb.RedirectLabel})
+			name, port, path := definition.SplitDomain(item)
+			specs = append(specs, Domain{name, port, path, label == pb.RedirectLabel})
 		}
 	}
 	return specs

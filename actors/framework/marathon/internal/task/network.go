@@ -117,24 +117,24 @@ func listHostPorts(def *pb.App, task *mesos.TaskInfo, ports []int32, taken resou
 	}
 }
 
-// listPortAccess adds the labels from which masters and agents derive who can reach the ports of a task. chosen contains the
-// host port for each wanted one.
-func listPortAccess(def *pb.App, task *mesos.TaskInfo, wanted []definition.Port, chosen []int32) {
+// listPortAccess adds the labels from which masters and agents derive who can reach the ports of a task. chosen contains the task's host
+// ports, which begin at the index first of definition.PortsOf.
+func listPortAccess(def *pb.App, task *mesos.TaskInfo, first int, chosen []int32) {
 	var fixed, private []uint16
-	for i, p := range wanted {
+	byAccess := map[definition.Access][]uint16{}
+	access := definition.AccessOf(def)[first:]
+	for i, p := range definition.PortsOf(def)[first:][:len(chosen)] {
 		if p.Fixed != 0 && resources.New(task.Resources...).Ports().Contains(values.PortRange(p.Fixed)) {
 			fixed = append(fixed, uint16(p.Fixed))
 		}
-		if p.Private {
-			private = append(private, uint16(chosen[i]))
+		if access[i] != definition.Open {
+			private, byAccess[access[i]] = append(private, uint16(chosen[i])), append(byAccess[access[i]], uint16(chosen[i]))
 		}
 	}
-	var protected []uint16
-	if definition.IsProtected(def) {
-		protected = private
-	}
 	withClosed := func(labels *mesos.Labels) *mesos.Labels {
-		return routing.WithListedPorts(routing.WithListedPorts(labels, routing.PrivatePortsLabel, private), routing.ProtectedPortsLabel, protected)
+		labels = routing.WithListedPorts(labels, routing.PrivatePortsLabel, private)
+		labels = routing.WithListedPorts(labels, routing.ProtectedPortsLabel, byAccess[definition.Closed])
+		return routing.WithListedPorts(labels, routing.FirewalledPortsLabel, byAccess[definition.Firewalled])
 	}
 	task.Labels = withClosed(routing.WithListedPorts(task.Labels, routing.FixedPortsLabel, fixed))
 	if task.Executor != nil {

@@ -31,7 +31,7 @@ func (b *Builder) Pod(l Launch, n int) *mesos.Offer_Operation_LaunchGroup {
 		task := b.podTask(def, container, id+"."+container.GetName()+"."+strconv.Itoa(n), ports, at)
 		task.Resources = own.Protos()
 		l.pinImage(task)
-		listPortAccess(def, task, definition.PortsOf(def)[at:at+len(its)], its)
+		listPortAccess(def, task, at, its)
 		version.Require(task, l.AgentLevel)
 		task.Command.Environment = b.podEnvironment(def, container, l.Host, task.GetTaskId().GetValue(), ports)
 		group.Tasks = append(group.Tasks, task)

@@ -92,7 +92,7 @@ func (b *Builder) App(l Launch) *mesos.TaskInfo {
 	l.pinImage(info)
 	l.setCheckOrigin(info)
 	listHostPorts(def, info, ports, l.Resources)
-	listPortAccess(def, info, definition.PortsOf(def), ports)
+	listPortAccess(def, info, 0, ports)
 	version.Require(info, l.AgentLevel)
 	return info
 }

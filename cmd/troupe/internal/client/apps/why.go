@@ -112,6 +112,7 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 	}
 	explainDomains(ctx, e, app.Domains)
 	e.Summary += app.route
+	explainClosedPorts(ctx, e, app.App, leader)
 	if problem, advice := EmptiedFolders(ctx, app.App, leader); problem != "" {
 		e.Because("image_volume", problem, advice)
 	}

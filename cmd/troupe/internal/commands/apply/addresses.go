@@ -35,7 +35,7 @@ func (p planner) reportDomains(ctx context.Context, out, warnings io.Writer, cha
 	p.marathon.ReportDomains(ctx, out, warnings, ids)
 }
 
-// printAddresses lists the published ports of a project's instances.
+// printAddresses lists the published ports of a project's instances, and names those that are closed to other machines.
 func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 	for _, one := range p.project.apps {
 		published := slices.DeleteFunc(slices.Clone(listAt(one.fields, "container", "portMappings")), func(port any) bool { return field(port, "hostPort") == nil })
@@ -58,6 +58,9 @@ func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 				}
 				fmt.Fprintf(out, "app %s: %s://%s\n", one.id, schemeOf(published[i]), cli.Printable(address))
 			}
+		}
+		if closed := apps.PortsOf(ctx, p.marathon.API, shown).ClosedByDefault(shown); closed != "" {
+			fmt.Fprintln(out, "note:", closed)
 		}
 	}
 }

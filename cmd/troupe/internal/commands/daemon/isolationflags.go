@@ -92,7 +92,9 @@ func defineNetworkFlags(set *flags.Set, options *network.Options) {
 		return err
 	})
 	set.BoolVar(&options.HostPorts.Named, "named_ports", "give ports outside --resources, such as 80, to containers that name them, unless the host needs them")
-	set.BoolVar(&options.HostPorts.ClosePrivate, "close_private_ports", "admit only the cluster's hosts to private ports of apps, also if this host has no firewall")
+	// `troupe host add` of 0.4.0 has stored this setting. Without it, the upgrade would open ports.
+	set.BoolVar(&options.HostPorts.ClosePrivate, "close_private_ports", "close the private ports of app versions from before 0.5.0 without a firewall")
+	set.Lookup("close_private_ports").Hidden = true
 	options.HostPorts.Reserved = func() map[routing.HostPort]string { return enabledPorts("/") }
 	set.Uint16Var(&options.TunnelPort, "network_port", "UDP port of the tunnel for the network troupe; 0: the one after --port")
 	set.BoolVar(&options.Persist, "network_cni_root_dir_persist", "keep the network state of containers across reboots")

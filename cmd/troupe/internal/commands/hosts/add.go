@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -124,9 +125,9 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	}
 	defer cli.ShowActivity(func() string { return "checking " + names(a.pending) })()
 	all, added := slices.Clone(a.machines), where(a.pending, func(m *machine) bool { return m.authority == "" })
-	a.wanted = defaultSettings.with(a.given)
+	a.wanted = maps.Clone(a.given)
 	if a.inviter != nil {
-		a.wanted = defaultSettings.with(a.inviter.machine.sharedSettings()).with(a.given)
+		a.wanted = a.inviter.machine.sharedSettings().with(a.given)
 		if !slices.Contains(all, a.inviter.machine) {
 			all = append(all, a.inviter.machine)
 		}

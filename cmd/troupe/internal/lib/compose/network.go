@@ -302,7 +302,9 @@ func (s *composeService) publish(key string, port types.ServicePortConfig) {
 	mapping := portMapping(int(port.Target), port.Protocol)
 	mapping["hostPort"] = int(published)
 	switch address, _ := netip.ParseAddr(strings.Trim(port.HostIP, "[]")); {
-	case port.HostIP == "" || address.IsUnspecified():
+	case port.HostIP == "": // Marathon decides who can reach it.
+	case address.IsUnspecified():
+		mapping["private"] = false
 	case address.Is4():
 		mapping["hostIp"] = address.String()
 	case address.IsLoopback():
@@ -323,6 +325,7 @@ func (s *composeService) publish(key string, port types.ServicePortConfig) {
 	}); {
 	case at < 0:
 		add(s.container, "portMappings", mapping)
+	case field(mappings[at], "private") != nil: // It is open on all addresses already.
 	case mapping["hostIp"] == nil:
 		mappings[at] = mapping
 	case field(mappings[at], "hostIp") != nil && field(mappings[at], "hostIp") != mapping["hostIp"]:

@@ -45,12 +45,11 @@ func useServicePorts(app object) {
 	}
 }
 
-// protectingLabel returns the first label with which load balancers restrict the access to an app; empty if it has none.
+// protectingLabel returns the first label with which HAProxy restricts the access to an app; empty if it has none.
 func protectingLabel(app object) string {
 	labels, _ := app["labels"].(object)
 	for _, name := range sortedKeys(labels) {
-		isForHAProxy := strings.HasPrefix(name, "HAPROXY_") && (strings.HasSuffix(name, "_AUTH") || strings.HasSuffix(name, "_ALLOWED_ACL"))
-		if isForHAProxy || name == marathon.PasswordLabel || name == marathon.AllowLabel {
+		if strings.HasPrefix(name, "HAPROXY_") && (strings.HasSuffix(name, "_AUTH") || strings.HasSuffix(name, "_ALLOWED_ACL")) {
 			return name
 		}
 	}
