@@ -287,7 +287,7 @@ func (f *masterAuthFlags) checkAdmins(options *node.MasterOptions) error {
 	isUser := func(name string) bool { return !slices.Contains(grants.Services, name) }
 	isNeeded := slices.ContainsFunc(grants.Credentials.Principals(), isUser) || isClosed && len(grants.Services) == 0
 	// A master that stores nothing and accepts all changes has no cluster from which anyone could be locked out.
-	hasCluster := options.WorkDir != "" || isClosed || f.agents || f.frameworks
+	hasCluster := options.WorkDir != "" || f.readWrite || f.httpFrameworks || len(options.Wire.Demanded) > 0
 	if isNeeded && hasCluster && len(grants.Admins) == 0 && !grants.Permissive {
 		return errors.New("flag --admins is required, because principals have no access without a grant. " +
 			"List the principals of your agents, your frameworks and at least one operator")

@@ -54,18 +54,19 @@ func TestMasterRequiresAdmins(t *testing.T) {
 		t.Fatal(err)
 	}
 	for arguments, want := range map[string]string{
-		"":                                    "--admins is required",
-		"--service_principals=marathon":       "--admins is required",
-		"--service_principals=marathon,agent": "",
-		"--admins=agent":                      "",
-		"--admins=agent,token:ci":             "can't list tokens",
+		"--authenticate_http_readonly":                              "",
+		"--authenticate_http_readwrite":                             "--admins is required",
+		"--authenticate_agents --service_principals=marathon":       "--admins is required",
+		"--authenticate_agents --service_principals=marathon,agent": "",
+		"--authenticate_agents --admins=agent":                      "",
+		"--admins=agent,token:ci":                                   "can't list tokens",
 	} {
 		set := flags.On(pflag.NewFlagSet("master", pflag.ContinueOnError))
 		f := defineMasterAuthFlags(set)
 		if err := set.FlagSet.Parse(append(strings.Fields(arguments), "--credentials="+file)); err != nil {
 			t.Fatal(err)
 		}
-		err := f.apply(&node.MasterOptions{WorkDir: t.TempDir()}, zerolog.Nop())
+		err := f.apply(&node.MasterOptions{}, zerolog.Nop())
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", arguments, err, want)
 		}
