@@ -13,7 +13,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/cmd/internal/restic"
@@ -297,29 +296,6 @@ func TestInterruptedRollbackIsNotFinished(t *testing.T) {
 		}
 		if err := p.checkOutdated(); (err == nil) != finished || err != nil && !strings.Contains(err.Error(), "--snapshot=chosen") {
 			t.Errorf("with the %s generation: %v", id, err)
-		}
-	}
-}
-
-func TestKitWithoutGrantsIsNoLoss(t *testing.T) {
-	withGrant := func(principal string) []*local.Entry {
-		if principal == "" {
-			return nil
-		}
-		grantee, _ := proto.Marshal(&local.Grantee{Principal: principal})
-		return []*local.Entry{{Key: "grantee/" + principal, Value: grantee}, {Key: keyGrants, Value: []byte("1")}}
-	}
-	for _, test := range []struct{ saved, present string }{{"", ""}, {"", "bob"}, {"ann", ""}, {"ann", "bob"}} {
-		state := statestore.Backup{Entries: withGrant(test.saved)}
-		if err := adapt(&state, statestore.Backup{Entries: withGrant(test.present)}, nil, "", &snapshots.Recovery{}); err != nil {
-			t.Fatal(err)
-		}
-		got, principals := registrar.Grantees(state.Entries), ""
-		for _, one := range got.Grantees {
-			principals += one.Principal
-		}
-		if got.Enforced != (test.saved+test.present != "") || principals != test.saved {
-			t.Errorf("%+v: got %v", test, got)
 		}
 	}
 }

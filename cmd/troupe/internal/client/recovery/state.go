@@ -48,7 +48,6 @@ const (
 	keyMaster          = "master"
 	keySecret          = "secret/"
 	keyDataKey         = "data-key"
-	keyGrants          = "grants" // exists from the first grant on
 	keyAlert           = "alert-1/"
 	keyApp             = "marathon/app"
 	keyInstance        = "marathon/instance/"
@@ -234,8 +233,7 @@ func adaptRegistry(state *statestore.Backup, present statestore.Backup, agents m
 		return hasPrefix(keyAgent, keyUnreachable, keyMaintenance, keyHostMaintenance)(entry) || entry.Key == keySecret+settings.Secret || recovery.Drill && hasPrefix(keyAlert)(entry)
 	})
 	for _, entry := range present.Entries {
-		// Masters that have had a grant take a state without keyGrants for a loss, and refuse all users. They remember who was limited.
-		if hasPrefix(keyAgent, keyMaintenance)(entry) || entry.Key == keyGrants && !slices.ContainsFunc(state.Entries, hasPrefix(keyGrants)) {
+		if hasPrefix(keyAgent, keyMaintenance)(entry) {
 			state.Entries = append(state.Entries, entry)
 		}
 	}
