@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // The paths of an app are saved together, apart from its volumes. A new leader finds the host of a stopped app by its snapshots.
 func TestHostPathsAreScheduled(t *testing.T) {
+	hosttest.Long(t)
 	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}}
 	for _, at := range []string{"/srv/db", "/srv/media/big", "/srv/wal", "/var/uploads"} {
 		w.paths = append(w.paths, &snapshots.Volume{Path: at, Agent: &snapshots.Agent{Id: "a", Host: "host1"}, Apps: []string{"/shop/db"}})

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -59,15 +61,22 @@ func TestSnapshotsContainHostPaths(t *testing.T) {
 	c.succeeds("", "app", "stop", "shop/web")
 	c.succeeds("of "+name+" .*pause: live", append(setup, "--live_path="+uploads)...)
 	write(t, uploads+"/file", "later")
-	c.succeeds("saved snapshot .* of "+name, "snapshot", "create", anchor)
+	if err := errors.Join(os.Mkdir(uploads+"/disk", 0o755), syscall.Mount("tmpfs", uploads+"/disk", "tmpfs", 0, "size=64k")); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(uploads+"/disk", syscall.MNT_DETACH)
+	write(t, uploads+"/disk/foreign", "other")
+	c.succeeds("(?s)saved snapshot .* of "+name+".*lacks the other file systems at "+uploads+"/disk", "snapshot", "create", anchor)
+	c.await(`lacks\s+the\s+other\s+file\s+systems`, "trouble")
 	id = c.lastSnapshotOf(name)
-	if err := os.RemoveAll(uploads); err != nil {
+	if err := errors.Join(syscall.Unmount(uploads+"/disk", syscall.MNT_DETACH), os.RemoveAll(uploads)); err != nil {
 		t.Fatal(err)
 	}
 	c.fails(name+" was not saved: .*doesn't exist", "snapshot", "create", anchor)
 	c.await(`snapshot\s+of\s+host\s+path\s+\S+\s+has\s+failed`, "trouble")
 	c.succeeds("", "snapshot", "restore", id, "--to="+uploads)
 	expectFile(t, uploads+"/file", "later")
+	expectFile(t, uploads+"/disk/foreign", "")
 	c.succeeds("skipped "+name, append(setup, "--skip_path="+uploads)...)
 }
 
