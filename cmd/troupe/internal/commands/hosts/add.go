@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -125,9 +124,9 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	}
 	defer cli.ShowActivity(func() string { return "checking " + names(a.pending) })()
 	all, added := slices.Clone(a.machines), where(a.pending, func(m *machine) bool { return m.authority == "" })
-	a.wanted = maps.Clone(a.given)
+	a.wanted = defaultSettings.with(a.given)
 	if a.inviter != nil {
-		a.wanted = a.inviter.machine.sharedSettings().with(a.given)
+		a.wanted = defaultSettings.with(a.inviter.machine.sharedSettings()).with(a.given)
 		if !slices.Contains(all, a.inviter.machine) {
 			all = append(all, a.inviter.machine)
 		}

@@ -21,6 +21,9 @@ var daemons = []string{"master", "agent", "marathon", "chronos", "batch", "lb"}
 // settings contains values, by DAEMON.FLAG.
 type settings map[string]string
 
+// defaultSettings are those of all new hosts. A snapshot can restore apps from 0.4.0 there, whose private ports must stay closed.
+var defaultSettings = settings{"agent.close_private_ports": "true"}
+
 var flagName = pattern.Of(`^[a-z][a-z0-9_]*$`)
 
 // isReserved reports whether invite and join set a flag. They leave behind_nat to an operator who sets it.
