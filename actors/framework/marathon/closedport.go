@@ -28,7 +28,7 @@ func (m *Marathon) closedPortEffects(c definition.Change) []*pb.VolumeEffect {
 		if at < 0 || !m.closesOnSomeHost(formerAccess[at], access[i]) {
 			continue
 		}
-		getsProtection := slices.Contains(guarded, i) && !definition.IsProtected(c.Before)
+		getsProtection := slices.Contains(guarded, i) && !c.Before.IsProtected()
 		if becomesPrivate := port.Private && !before[at].Private; !becomesPrivate && !getsProtection {
 			closed = append(closed, nameOfPort(port))
 		}
@@ -43,7 +43,7 @@ func (m *Marathon) closedPortEffects(c definition.Change) []*pb.VolumeEffect {
 		ports += fmt.Sprintf(" and %d more", len(closed)-listed)
 	}
 	remedy := "set private: false in its mapping"
-	if definition.IsComposeService(c.After) {
+	if c.After.IsComposeService() {
 		remedy = "name an address in `ports`, as in 0.0.0.0:8000:80"
 	}
 	if guarded != nil {

@@ -87,12 +87,6 @@ func runsCommand(check *pb.HealthCheck) bool {
 	return check.GetProtocol() == "COMMAND" || check.IsOfImage()
 }
 
-// IsChecked reports whether checks determine when an instance is ready. Readiness checks run only during a deployment. An image may have
-// no check, and is then healthy as soon as it runs.
-func IsChecked(a *pb.App, inDeployment bool) bool {
-	return a.IsChecked(inDeployment)
-}
-
 // EffectiveChecks returns the number of health checks that are performed: an executor performs only one per task.
 func EffectiveChecks(definition *pb.App) int32 {
 	n, byExecutor := int32(0), false

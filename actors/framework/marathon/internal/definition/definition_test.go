@@ -99,7 +99,7 @@ func TestIsChecked(t *testing.T) {
 		`"healthChecks": [{}]`:                    {true, true},
 	} {
 		app := define(t, fields)
-		if got := [2]bool{IsChecked(app, true), IsChecked(app, false)}; got != want {
+		if got := [2]bool{app.IsChecked(true), app.IsChecked(false)}; got != want {
 			t.Errorf("%s: got %v, want %v", fields, got, want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 func (s Settings) Merge(c Change, base *pb.App, role string) (_ Change, err error) {
 	edited := s.Complete(Change{ID: c.ID, Before: base}, c.Asked, role)
 	// Marathon changes a computed number without a new version, so base may not have the number that the user saw.
-	if !hasInstances(c.Asked.App) || Computed(base) && Computed(edited) {
+	if !hasInstances(c.Asked.App) || base.IsComputed() && edited.IsComputed() {
 		SetInstances(edited, base.GetInstances())
 	}
 	isSamePort := func(a, b *int32) bool { return *a == *b }

@@ -9,9 +9,6 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// Computed reports whether Marathon determines the number of an app's instances.
-func Computed(a *pb.App) bool { return a.IsComputed() }
-
 // isPinned reports whether the instances of an app have volumes that a replacement couldn't use while they run.
 func isPinned(a *pb.App) bool { return a.IsStateful() || Exclusive(a) }
 
@@ -64,20 +61,6 @@ const (
 	// PreemptionShown is how long clients see a preemption after its victim has been replaced.
 	PreemptionShown = time.Hour
 )
-
-// RunsItself reports whether an app consists only of its release. It is then a prerequisite of the apps that depend on
-// it, and runs before each of their new versions.
-func RunsItself(a *pb.App) bool {
-	return a.RunsItself()
-}
-
-// IsComposeService reports whether an app was converted from a Compose file.
-func IsComposeService(definition *pb.App) bool { return definition.IsComposeService() }
-
-// IsProtected reports whether the domains of a definition require a password or an allowed address.
-func IsProtected(definition *pb.App) bool {
-	return definition.IsProtected()
-}
 
 // disabled is the unreachableStrategy of apps whose tasks are never replaced while they may still be running.
 const disabled = "disabled"

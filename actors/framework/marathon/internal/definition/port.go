@@ -129,7 +129,7 @@ func ServicePortsOf(a *pb.App) []*int32 {
 // ComposePorts returns the fixed host ports of a service of Compose.
 func ComposePorts(definition *pb.App) (ports []int32) {
 	for _, mapping := range definition.GetContainer().GetPortMappings() {
-		if mapping.GetHostPort() != 0 && IsComposeService(definition) {
+		if mapping.GetHostPort() != 0 && definition.IsComposeService() {
 			ports = append(ports, mapping.GetHostPort())
 		}
 	}

@@ -35,7 +35,7 @@ func AccessOf(a *pb.App) []Access {
 	access := make([]Access, len(ports))
 	if a.GetRules() < closedPortRules {
 		for i, p := range ports {
-			if p.Private && IsProtected(a) {
+			if p.Private && a.IsProtected() {
 				access[i] = Closed
 			} else if p.Private {
 				access[i] = FormerlyPrivate
@@ -56,9 +56,9 @@ func AccessOf(a *pb.App) []Access {
 		case slices.Contains(guarded, i):
 			access[i] = Closed
 		case p.Public || p.Address != "":
-		case IsProtected(a):
+		case a.IsProtected():
 			access[i] = Closed
-		case IsComposeService(a):
+		case a.IsComposeService():
 			access[i] = Firewalled
 		}
 	}
@@ -95,7 +95,7 @@ func (p Port) IsLoopback() bool {
 
 // GuardedPorts returns the indexes in PortsOf of the ports whose clients must pass the checks of a load balancer.
 func GuardedPorts(a *pb.App) (indexes []int) {
-	if !IsProtected(a) {
+	if !a.IsProtected() {
 		return nil
 	}
 	for item := range strings.SplitSeq(a.Labels[pb.DomainLabel], ",") {

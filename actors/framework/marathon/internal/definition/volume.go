@@ -12,11 +12,6 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-// Stateful reports whether an app has persistent volumes, with or without a name. Its instances can't move.
-func Stateful(a *pb.App) bool {
-	return a.IsStateful()
-}
-
 // Resident reports whether each instance of an app has its own persistent volumes, which have no names.
 func Resident(a *pb.App) bool { return slices.ContainsFunc(a.GetContainer().GetVolumes(), IsUnnamed) }
 

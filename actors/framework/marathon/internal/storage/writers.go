@@ -187,7 +187,7 @@ func (v View) singleWriterEffects(c definition.Change) (effects volumeEffects) {
 func releaseEffects(c definition.Change) (effects volumeEffects) {
 	isWithheld := func(a *pb.App, name string) bool {
 		mount, _ := appdata.MountOf(a, name)
-		return mount.SingleWriter && a.Release != nil && !definition.RunsItself(a)
+		return mount.SingleWriter && a.Release != nil && !a.RunsItself()
 	}
 	for _, mount := range appdata.Mounts(c.After) {
 		if isWithheld(c.After, mount.Name) && !isWithheld(c.Before, mount.Name) {
