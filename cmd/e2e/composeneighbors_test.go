@@ -74,7 +74,8 @@ volumes:
   memory: {driver_opts: {type: ramfs, device: ram, o: "mode=711,password=s4me"}}`)
 	write(t, filepath.Join(folder, "large"), strings.Repeat("x", 300_000))
 	await("", "app", "list")
-	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "apply", filepath.Join(folder, "compose.yaml")); got.status != 0 {
+	file, override := filepath.Join(folder, "compose.yaml"), filepath.Join(folder, "compose.override.yaml")
+	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "apply", file, override); got.status != 0 {
 		t.Fatal(got)
 	}
 	awaitReport()

@@ -131,8 +131,7 @@ const imageArchives = `mkdir -p /etc/troupe /srv/images /srv/image/bin
 
 // shopProject provides the compose.yaml of the guide, without a database and with an image instead of the build.
 const shopProject = `mkdir -p /srv/image/bin; printf '#!/bin/sh\necho "$1: done"' > /srv/image/bin/shop; chmod +x /srv/image/bin/shop
-	` + imageArchives + `echo COMPOSE_FILE=compose.yaml > .env
-	printf '%s\n' 'name: shop' 'services:' \
+	` + imageArchives + `printf '%s\n' 'name: shop' 'services:' \
 		'  web: {image: shop, expose: [8000], x-troupe: {healthChecks: [{protocol: TCP, intervalSeconds: 1}]}}' \
 		'  report: {image: shop, command: shop report, x-troupe: {schedule: 30 2 * * *, scheduleTimeZone: Europe/Berlin}}' > compose.yaml
 	`

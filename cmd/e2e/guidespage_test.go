@@ -37,7 +37,8 @@ type command struct {
 	line     int
 	host     string
 	script   string
-	isBlock  bool // run as a script
+	part     string // the part of a Compose file that the script saves, after a space
+	isBlock  bool   // run as a script
 	prints   []string
 	varies   []string // variable parts of the output
 	mustFail bool
@@ -51,11 +52,8 @@ var (
 	blank  = regexp.MustCompile(`\s+`)
 )
 
-// extendCompose saves a part of a Compose file under the number of its line, and adds it to the list in .env.
-const extendCompose = `cat > part%d.yaml <<'END'
-%s
-END
-sed -i '/^COMPOSE_FILE=/s/$/:part%[1]d.yaml/' .env`
+// readsCompose matches a command that must also name the parts of the Compose file, up to the place for them.
+var readsCompose = regexp.MustCompile(`troupe (apply|plan) (.* )?compose\.yaml`)
 
 func readPage(t *testing.T, path string) page {
 	t.Helper()
@@ -84,7 +82,9 @@ func readPage(t *testing.T, path string) page {
 		case line == "```yaml":
 			fence, inSession = i+1, false
 		case line == "<!-- extends compose.yaml -->":
-			p.commands = append(p.commands, command{line: fence, script: fmt.Sprintf(extendCompose, fence, strings.Join(lines[fence:i-1], "\n"))})
+			part := fmt.Sprintf(" part%d.yaml", fence)
+			script := fmt.Sprintf("cat >%s <<'END'\n%s\nEND", part, strings.Join(lines[fence:i-1], "\n"))
+			p.commands = append(p.commands, command{line: fence, script: script, part: part})
 		case remarked != nil && len(p.commands) == 0:
 			t.Fatalf("%s:%d: there is no command before this comment", path, i+1)
 		case remarked != nil && remarked[1] == "fails":
@@ -129,8 +129,10 @@ var starting = regexp.MustCompile("connection refused|No leader elected|has not 
 // run types all commands of a page. boot makes a machine, as the page expects it, when it is first spoken to.
 func (p page) run(t *testing.T, boot func(name string) *machine.Machine) {
 	t.Helper()
-	hosts := map[string]*machine.Machine{}
+	hosts, parts := map[string]*machine.Machine{}, ""
 	for _, c := range p.commands {
+		parts += c.part
+		c.script = readsCompose.ReplaceAllString(c.script, "${0}"+parts)
 		if hosts[c.host] == nil {
 			name := c.host
 			if name == "" {

@@ -202,7 +202,7 @@ func (d *database) deploy() {
 		h.Put(filepath.Join(writerFiles, name), "/home/eve/shop/"+name)
 	}
 	h.MustRun("sed 's/^/    /' >> /home/eve/shop/compose.override.yaml <<'END'\n" + firstYAML(d.t, databaseGuide) + "END")
-	d.inProject("troupe apply compose.yaml")
+	d.inProject("troupe apply compose.yaml compose.override.yaml")
 }
 
 // firstYAML returns the first block with YAML on a page.
@@ -216,7 +216,7 @@ func (d *database) update() {
 	tasks := func() []memberTask { return append(d.awaitMembers("shop/etcd"), d.awaitMembers("shop/db")...) }
 	before, timeline := tasks(), d.queryNumber(currentTimeline)
 	d.hosts[0].MustRun("cd /home/eve/shop && sed -i 's/shared_buffers: 128MB/shared_buffers: 64MB/' db.sh && sed -i s/retention=1h/retention=2h/ etcd.sh")
-	d.t.Log(d.inProject("troupe apply compose.yaml"))
+	d.t.Log(d.inProject("troupe apply compose.yaml compose.override.yaml"))
 	for n, m := range tasks() {
 		if m.ID == before[n].ID || m.MemberName != before[n].MemberName {
 			d.t.Errorf("the update has replaced %+v by %+v", before[n], m)

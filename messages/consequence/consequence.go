@@ -35,10 +35,14 @@ const (
 	LoseAccess = "lose-access"
 	// ClosePort means that machines outside the cluster no longer reach a port of an app.
 	ClosePort = "close-port"
+	// ExposeSecret means that a password is stored in plain text.
+	ExposeSecret = "expose-secret"
+	// DropOverride means that a project loses the settings of a file that its command doesn't name.
+	DropOverride = "drop-override"
 )
 
 // Kinds lists all kinds.
-var Kinds = []string{DeleteData, LeaveData, SecondWriter, LoseMajority, LoseAccess, ClosePort}
+var Kinds = []string{DeleteData, LeaveData, SecondWriter, LoseMajority, LoseAccess, ClosePort, ExposeSecret, DropOverride}
 
 // New returns a consequence with a formatted text.
 func New(kind, subject, format string, args ...any) *Consequence {

@@ -85,6 +85,9 @@ func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, def
 	if force {
 		request.Parameters.Set("instances", "force")
 	}
+	if request.Revision != nil && request.Revision.ExactFiles {
+		request.Parameters.Set("exactFiles", "true")
+	}
 	for _, one := range definitions {
 		body := map[string]any{}
 		maps.Copy(body, one.Fields)

@@ -33,6 +33,7 @@ type Revision struct {
 	AwaitedRemovals []string `json:"awaitedRemovals,omitempty"`
 	Restores        uint32   `json:"restores,omitempty"`
 	Skipped         []string `json:"skipped,omitempty"`
+	ExactFiles      bool     `json:"-"` // a parameter of the request
 }
 
 // ReadRevisions returns an empty result for the original Marathon.

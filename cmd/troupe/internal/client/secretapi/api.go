@@ -35,6 +35,12 @@ func ListWith(ctx context.Context, leader cli.Endpoint, query string) (*local.Se
 	return list, err
 }
 
+// Storage returns how the cluster is set up for secrets; nil if its leading master is of version 0.4.0.
+func Storage(ctx context.Context, leader cli.Endpoint) (*local.SecretStorage, error) {
+	list, err := ListWith(ctx, leader, "?storage=true")
+	return list.GetStorage(), err
+}
+
 // Logins returns the registries of images for which the secrets have logins, by the name of the secret.
 func Logins(ctx context.Context, leader cli.Endpoint) (map[string][]string, error) {
 	list, logins := &local.SecretList{}, map[string][]string{}

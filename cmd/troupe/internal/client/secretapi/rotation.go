@@ -41,7 +41,7 @@ func (s *Services) AppsUsing(ctx context.Context, name string) ([]apps.Definitio
 		return nil, nil
 	}
 	return slices.DeleteFunc(existing.Services, func(one apps.Definition) bool {
-		return secrets.CheckScope(name, appid.Parent(one.ID), one.Fields["confined"] == true) != nil
+		return secrets.User{Group: appid.Parent(one.ID), Service: one.ID, Confined: one.Fields["confined"] == true}.Check(name) != nil
 	}), err
 }
 
@@ -88,7 +88,8 @@ func (s *Services) AllUsers(ctx context.Context, name string) (users []*local.Se
 	scheduled, err := jobs.All(ctx, s.chronos)
 	for _, job := range scheduled {
 		uses := slices.ContainsFunc(job.Secrets(), func(use chronos.SecretUse) bool { return secrets.Name(use.Source) == name })
-		if uses && secrets.CheckScope(name, job.Group(), job.GetConfined()) == nil {
+		user := secrets.User{Group: job.Group(), Service: secrets.ServiceOfJob(job.Name), Confined: job.GetConfined()}
+		if uses && user.Check(name) == nil {
 			users = append(users, &local.SecretUser{Kind: KindJob, Id: job.Name})
 		}
 	}

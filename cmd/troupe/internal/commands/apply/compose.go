@@ -38,6 +38,8 @@ type composeProject struct {
 	newVolumes map[string]compose.NewVolume
 	// rejected are the secrets whose stored values have never worked.
 	rejected []string
+	// formerFiles is the result of droppedFiles.
+	formerFiles []string
 }
 
 func newComposeProject(translated *compose.Project) *composeProject {
@@ -145,18 +147,19 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 			documents = append(documents, one)
 		}
 	}
-	if *c.composeFile != "" { // It stands for exactly one file, like the flag -f of Compose.
+	if *c.composeFile != "" {
 		documents, err = compose.ReadFiles([]string{*c.composeFile}, command.InOrStdin())
 	}
 	if err != nil || documents == nil {
 		return others, nil, err
 	}
 	ctx, log := command.Context(), command.ErrOrStderr()
-	translated, err := c.translate(ctx, documents)
+	translated, formerFiles, err := c.translate(ctx, documents)
 	if printProjectNotes(log, translated); err != nil {
 		return nil, nil, err
 	}
-	if converted = newComposeProject(translated); c.withoutCluster {
+	converted = newComposeProject(translated)
+	if converted.formerFiles = formerFiles; c.withoutCluster {
 		return others, converted, nil
 	}
 	// Images are built first, because an app gets a volume for each VOLUME of its image.
@@ -172,12 +175,13 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 }
 
 // translate converts the documents of a project. It returns the project even after an error, so that the caller can print its notes.
-func (c *common) translate(ctx context.Context, documents []document.Source) (*compose.Project, error) {
+// formerFiles is the result of droppedFiles.
+func (c *common) translate(ctx context.Context, documents []document.Source) (_ *compose.Project, formerFiles []string, _ error) {
 	options := c.compose.options()
 	options.ByFlag, options.BuildAll, options.Pull, options.Content = *c.composeFile != "", c.builder.always, c.pull, c.content
 	project, err := compose.Load(ctx, documents, options)
 	if err != nil {
-		return project, err
+		return project, nil, err
 	}
 	existing, unavailable := c.existingFor(ctx, project.Group)
 	if unavailable == nil && !c.withoutCluster && project.HasJobs() {
@@ -186,7 +190,14 @@ func (c *common) translate(ctx context.Context, documents []document.Source) (*c
 	if unavailable == nil && !c.withoutCluster {
 		unavailable = c.addImageSources(ctx, project, &existing)
 	}
-	return project, cmp.Or(project.Translate(existing), unavailable) // Mistakes in the files come first.
+	if unavailable == nil && !c.withoutCluster && project.HasConfidentialVariables() {
+		existing.SecretObstacle = c.secretObstacle(ctx)
+	}
+	if err := cmp.Or(project.Translate(existing), unavailable); err != nil { // Mistakes in the files come first.
+		return project, nil, err
+	}
+	formerFiles, err = c.droppedFiles(ctx, project, existing)
+	return project, formerFiles, err
 }
 
 // existingJobs returns the definitions of all jobs, by name.

@@ -28,17 +28,10 @@ const (
 	filledVolume = "volume"
 )
 
-// planData returns the changes of secrets and volumes.
-func (p planner) planData(ctx context.Context) ([]change, error) {
+func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
 	if p.project == nil || p.withoutCluster {
 		return nil, nil
 	}
-	volumes, err := p.planVolumes(ctx)
-	secrets, other := p.planSecrets(ctx)
-	return append(secrets, volumes...), errors.Join(err, other)
-}
-
-func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
 	volumes, err := p.project.PlanVolumes(ctx, composeCluster{planner: p})
 	for _, volume := range volumes {
 		p.project.newVolumes[volume.Name] = volume

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
@@ -19,6 +21,9 @@ import (
 // This file plans and stores the secrets of a Compose project. Changed values belong to its revision, if it has one; see revision.go.
 
 func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
+	if p.project == nil || p.withoutCluster {
+		return nil, nil
+	}
 	if err := errors.Join(p.project.UnreadableSecrets...); err != nil || len(p.project.SecretValues) == 0 {
 		return nil, err
 	}
@@ -28,7 +33,10 @@ func (p planner) planSecrets(ctx context.Context) (changes []change, err error) 
 	}
 	for _, name := range sortedKeys(p.project.SecretValues) {
 		info, err := secretapi.Compare(ctx, leader, name, p.project.SecretValues[name])
-		if err != nil {
+		if rest.StatusOf(err) == http.StatusForbidden && secrets.ServiceOf(name) != "" { // A viewer can plan the rest.
+			changes = append(changes, change{Kind: storedSecret, ID: name, Action: keep, Note: notCompared, hidden: true})
+			continue
+		} else if err != nil {
 			return nil, fmt.Errorf("secret %s: %w", name, err)
 		}
 		if isUntried(info) || secretapi.IsRejected(ctx, p.marathon, info) {

@@ -65,6 +65,8 @@ type change struct {
 	// revisions compares that value with those of uncommitted revisions.
 	revisions *local.SecretRevisions
 
+	// replaces means that a change of its definition or image leaves none of the app's instances running.
+	replaces bool
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool
 	// unchecked means that the registry couldn't be asked for a new image, and the change launches no task that would pull it.
@@ -108,6 +110,21 @@ type planner struct {
 
 // plan returns all changes, in the order in which they are made.
 func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]change, error) {
+	volumes, volumesErr := p.planVolumes(ctx)
+	changes, err := p.compare(ctx, found, prune, volumes)
+	if err = errors.Join(volumesErr, err); err == nil && p.project.adoptSecretVariables(changes) {
+		changes, err = p.compare(ctx, found, prune, volumes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.project.warnOfPlainVariables(changes)
+	p.project.warnOfDroppedFiles(changes)
+	return changes, nil
+}
+
+// compare is one pass of plan. volumes are the changes of the project's volumes.
+func (p planner) compare(ctx context.Context, found definitions, prune bool, volumes []change) ([]change, error) {
 	p.secrets = found.secrets
 	of := func(kinds ...string) (some []definition) {
 		for _, one := range found.all {
@@ -136,7 +153,8 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 	services := func(ctx context.Context, all []definition) ([]change, error) {
 		return p.planServices(ctx, all, unlisted, existing)
 	}
-	all, err := p.planData(ctx)
+	all, err := p.planSecrets(ctx)
+	all = append(all, volumes...)
 	wrong := []error{err, p.describeSecrets(ctx, all)}
 	for _, part := range []struct {
 		plan  func(context.Context, []definition) ([]change, error)
@@ -324,12 +342,14 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		default:
 			c.Fields = p.secrets.Differences(service.Before, service.After)
 			c.Action = modify
+			isReconfigured := slices.ContainsFunc(c.Fields, func(d diff.Difference) bool { return !isScaling(d.Path) })
+			c.replaces = (service.Restart || instances == 0) && (isReconfigured || len(service.NewImages) > 0)
 			if service.Restart {
 				c.Restarts = service.Replaced
 				if len(c.Fields) == 0 && len(service.NewImages) == 0 {
 					c.prependNote("completes an interrupted update")
 				}
-			} else if !slices.ContainsFunc(c.Fields, func(d diff.Difference) bool { return !isScaling(d.Path) }) {
+			} else if !isReconfigured {
 				c.Action = scale
 			}
 		}

@@ -28,12 +28,14 @@ type outline struct {
 	Apps  []string `json:"apps,omitempty"`
 	// Jobs contains the definitions, parents first.
 	Jobs []object `json:"jobs,omitempty"`
+	// ExactFiles is false in the plans of 0.4.0, which also read override files.
+	ExactFiles bool `json:"exactFiles,omitempty"`
 	// LastRevision is the key of the newest revision when the plan was saved.
 	LastRevision string `json:"lastRevision,omitempty"`
 }
 
 func (c *composeProject) outline() *outline {
-	o := &outline{Group: c.Group, Jobs: fieldsOf(parentsFirst(c.services[len(c.apps):]))}
+	o := &outline{Group: c.Group, ExactFiles: true, Jobs: fieldsOf(parentsFirst(c.services[len(c.apps):]))}
 	for _, one := range c.apps {
 		o.Apps = append(o.Apps, one.id)
 	}
@@ -45,7 +47,7 @@ func (p planner) newRevision(ctx context.Context, changes []change) (*revision, 
 	if p.outline == nil {
 		return nil, nil
 	}
-	r := &revision{Revision: apps.Revision{Group: p.outline.Group, Apps: p.outline.Apps}}
+	r := &revision{Revision: apps.Revision{Group: p.outline.Group, Apps: p.outline.Apps, ExactFiles: p.outline.ExactFiles}}
 	for _, fields := range p.outline.Jobs {
 		r.Jobs = append(r.Jobs, fmt.Sprint(fields["name"]))
 	}

@@ -43,7 +43,8 @@ func (p planner) checkSecrets(ctx context.Context, all []definition, provided ma
 			if _, isProvided := provided[name]; isProvided || !stored[name] && list.Resolvers {
 				continue
 			}
-			err := secrets.CheckScope(name, group, false) // Marathon and Chronos check the stricter rule for confined ones.
+			// Marathon and Chronos check the stricter rules for confined definitions, and for the secrets of a service.
+			err := secrets.User{Group: group, Service: secrets.ServiceOf(name)}.Check(name)
 			// An app can use the secrets of the groups above it, which the list omits unless the user may view them.
 			if err == nil && !stored[name] && !preflight.Hides(ctx, p.marathon.Service, secrets.Owner(name)) {
 				err = fmt.Errorf("the secret %s doesn't exist; create it with: troupe secret set %[1]s", name)

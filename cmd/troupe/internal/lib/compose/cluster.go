@@ -29,6 +29,8 @@ type Existing struct {
 	Confined bool
 	// LacksContent means that the cluster can't use content images.
 	LacksContent bool
+	// SecretObstacle is why the cluster can't keep variables in secrets; empty if it can.
+	SecretObstacle string
 	// Logins contains the registries for which each secret has a login, by the name of the secret; nil if they are unknown.
 	Logins map[string][]string
 	// Unpublished contains the results of Project.BuildableImages that neither a registry nor an agent provides.

@@ -18,7 +18,7 @@
 //
 // The steps and their files:
 //
-//	Load         files.go finds the files, and load.go runs Compose's loader
+//	Load         files.go finds the files, load.go runs Compose's loader, and variables.go finds the confidential variables
 //	Translate    keys.go refuses keys, content.go and volumenames.go choose volumes, and service.go and jobs.go convert each service
 //	Adapt        adapt.go
 //	PlanVolumes  newvolumes.go and folders.go
@@ -60,8 +60,8 @@ type Options struct {
 	Content []string
 	// Importing means that the result is only printed, so no volumes are filled.
 	Importing bool
-	// ByFlag means that the file was named with --compose. No override files are added then, and a missing network or
-	// a port of Troupe's services causes only a warning.
+	// ByFlag means that the file was named with --compose. A missing network or a port of Troupe's services then causes only a
+	// warning.
 	ByFlag bool
 }
 
@@ -82,6 +82,9 @@ type Project struct {
 	NewSecrets map[string][]string
 	// Variables contains the secret values that variables have inserted, so that a plan can hide them.
 	Variables diff.Secrets
+	// Exposed contains the names of the confidential variables that get new values in plain text, because of Existing.SecretObstacle. Its
+	// keys are the IDs of the services.
+	Exposed map[string][]string
 	// Images are those that Adapt has chosen for the tags that are new in the project, as NAME@DIGEST.
 	Images []string
 	// Contents are the images for the files of the project, by their names in the definitions.
@@ -102,6 +105,12 @@ type Project struct {
 	mistakes    []error
 	// hasInvalidValues means that some mistakes remain with Options.Skip.
 	hasInvalidValues bool
+
+	// inserted contains the texts in the files into which the loader has inserted a variable, after that insertion.
+	inserted map[string]bool
+	// outside contains the variables whose values aren't in the files, by the name of the service. plain contains the confidential ones
+	// that the cluster already has in plain text, by the ID of the service.
+	outside, plain map[string][]outsideVariable
 
 	existing Existing
 	// withMesosRules contains the services that AdoptDockerRules can change, by the ID of the app.
@@ -156,7 +165,8 @@ func (a App) place() string { return a.Source.Place(a.Node) }
 func Load(ctx context.Context, documents []document.Source, options Options) (p *Project, err error) {
 	p = &Project{
 		SecretValues: map[string][]byte{}, options: options, documents: documents, moves: map[string][]string{},
-		Contents: map[string]Content{}, kinds: map[string]pathKind{},
+		Contents: map[string]Content{}, kinds: map[string]pathKind{}, Exposed: map[string][]string{},
+		inserted: map[string]bool{}, outside: map[string][]outsideVariable{}, plain: map[string][]outsideVariable{},
 		anchors: map[string]*anchor{}, folderUses: map[string]folderUse{}, folders: map[string]string{}, external: map[string]string{},
 	}
 	if p.folder, err = filepath.Abs(filepath.Dir(documents[0].Path)); err != nil {
@@ -169,6 +179,7 @@ func Load(ctx context.Context, documents []document.Source, options Options) (p 
 		return p, errors.Join(append(p.mistakes, err)...)
 	}
 	p.Group = appid.Absolute(cmp.Or(options.Group, ValidName(p.model.Name)))
+	p.findOutsideVariables()
 	return p, nil
 }
 

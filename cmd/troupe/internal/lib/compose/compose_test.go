@@ -40,6 +40,7 @@ import (
 //	                       stored.json, by ID. With import, the notes are those of `troupe import compose`. With hosts, the
 //	                       replicas must fit on so many hosts. With existing, the cluster is as in existing.json. With ports, its hosts have
 //	                       the services in ports.json. With deploy, the apps are written to stored.json. content is --content.
+//	                       with names further Compose files.
 //	remove NAME            deletes a file or folder
 func TestComposeScripts(t *testing.T) {
 	hosttest.Long(t)
@@ -96,7 +97,11 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 			t.Fatal(err)
 		}
 	}
-	documents, err := ReadFiles([]string{path}, nil)
+	paths := []string{path}
+	for _, name := range values("with") {
+		paths = append(paths, filepath.Join(filepath.Dir(path), name))
+	}
+	documents, err := ReadFiles(paths, nil)
 	if err != nil {
 		return "", err
 	}

@@ -2,14 +2,14 @@ package compose
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
-
-	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/cmd/internal/document"
 )
@@ -48,10 +48,10 @@ func readAll(paths []string, input io.Reader) (all []document.Source, err error)
 	return all, nil
 }
 
-// addImplicitFiles adds the files that Compose would read without being told: the files in COMPOSE_FILE, or else the override file. It does
-// this only if the user has named a single file with a standard name, such as compose.yaml.
-func (p *Project) addImplicitFiles(environment types.Mapping) (err error) {
-	path := p.documents[0].Path
+// ImpliedFiles returns the files that the command of 0.4.0 read instead of a single file with a standard name: those in COMPOSE_FILE, or
+// else the file and its override. It returns nil if that command read only the named files.
+func (p *Project) ImpliedFiles() []string {
+	path, environment := p.documents[0].Path, p.model.Environment
 	folder, name := filepath.Dir(path), strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	if p.options.ByFlag || p.documents[len(p.documents)-1].Path != path || name != "compose" && name != "docker-compose" {
 		return nil
@@ -65,23 +65,36 @@ func (p *Project) addImplicitFiles(environment types.Mapping) (err error) {
 		}
 		// The folder of the first file is that of the project.
 		if isSameFile(filepath.Dir(paths[0]), folder) && slices.ContainsFunc(paths, func(listed string) bool { return isSameFile(listed, path) }) {
-			p.Notes = append(p.Notes, "COMPOSE_FILE selects the files "+strings.Join(paths, ", "))
-			if p.documents, err = ReadFiles(paths, nil); err != nil {
-				return fmt.Errorf("COMPOSE_FILE: %w", err)
-			}
-			return nil
+			return paths
 		}
-		p.warnOnce(fmt.Sprintf("COMPOSE_FILE=%s is ignored, because it is not the project of %s; to use its files, name them in the command", list, path))
 	}
 	for _, extension := range []string{".yaml", ".yml"} {
 		if override := filepath.Join(folder, name+".override"+extension); exists(override) {
-			p.Notes = append(p.Notes, override+" is included, as with Docker Compose")
-			more, err := readAll([]string{override}, nil)
-			p.documents = append(p.documents, more...)
-			return err
+			return []string{path, override}
 		}
 	}
 	return nil
+}
+
+// CompareWith translates other files for the same cluster, and returns their group, and whether their result differs. Invalid files
+// differ. Call it right after Translate.
+func (p *Project) CompareWith(ctx context.Context, paths []string) (group string, differs bool) {
+	documents, err := ReadFiles(paths, nil)
+	if err != nil {
+		return p.Group, true
+	}
+	other, err := Load(ctx, documents, p.options)
+	if err == nil {
+		err = other.Translate(p.existing)
+	}
+	result := func(of *Project) []any {
+		all := []any{of.SecretValues}
+		for _, one := range slices.Concat(of.Apps, of.Jobs) {
+			all = append(all, one.Fields)
+		}
+		return all
+	}
+	return cmp.Or(other.Group, p.Group), err != nil || !reflect.DeepEqual(result(p), result(other))
 }
 
 func isSameFile(a, b string) bool {

@@ -45,9 +45,6 @@ func (p *Project) load(ctx context.Context) (others []loader.UnsupportedAttribut
 	if details.Environment, err = p.environment(p.options.Environ); err != nil {
 		return nil, err
 	}
-	if err := p.addImplicitFiles(details.Environment); err != nil {
-		return nil, err
-	}
 	if details.ConfigFiles, err = p.configFiles(); err != nil {
 		return nil, err
 	}
@@ -245,6 +242,9 @@ func parseRawEnvFile(from io.Reader, path string, into map[string]string, lookUp
 // substitute replaces the variables in a text, and remembers the values of secrets, so that plans can hide them.
 func (p *Project) substitute(given string, lookUp template.Mapping) (string, error) {
 	if !strings.Contains(given, "$") {
+		if value, isSet := lookUp(given); isSet { // It may be a variable without a value, and an included file has its own .env.
+			p.inserted[given+"="+value] = true
+		}
 		return given, nil
 	}
 	for name, variable := range template.ExtractVariables(map[string]any{"": given}, template.DefaultPattern) {
@@ -252,7 +252,16 @@ func (p *Project) substitute(given string, lookUp template.Mapping) (string, err
 		p.Variables.Add(name, value, value)
 		p.Variables.Add(name, variable.DefaultValue, variable.DefaultValue)
 	}
-	return template.Substitute(given, lookUp)
+	usesVariable := false
+	result, err := template.Substitute(given, func(name string) (string, bool) {
+		value, isSet := lookUp(name)
+		usesVariable = usesVariable || value != ""
+		return value, isSet
+	})
+	if usesVariable {
+		p.inserted[result] = true
+	}
+	return result, err
 }
 
 // collectWarnings turns the warnings of the loader into notes, until stop is called.

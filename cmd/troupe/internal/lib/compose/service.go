@@ -60,7 +60,9 @@ func (p *Project) convert(config types.ServiceConfig) {
 	s.app = object{"id": id, "container": s.container}
 	s.checkJobDependents()
 	if isScheduled(config) {
-		p.Jobs = append(p.Jobs, s.result(s.job()))
+		job := s.job()
+		s.protectVariables(job, p.existing.Jobs[JobName(id)])
+		p.Jobs = append(p.Jobs, s.result(job))
 		return
 	}
 	for _, step := range []func(){
@@ -71,6 +73,7 @@ func (p *Project) convert(config types.ServiceConfig) {
 	} {
 		step()
 	}
+	s.protectVariables(s.app, p.existing.Apps[id])
 	p.Apps = append(p.Apps, s.result(s.app))
 }
 
