@@ -113,7 +113,7 @@ func takeOver(s *site, l laptop) {
 
 	expectOutput(t, l.killAt("installing", upgrade), 0, 0, "no app will be down", ".backup")
 	output, status = l.run(shown(t, "hosts", "troupe host upgrade"))
-	expectOutput(t, output, status, 0, "the upgrade of host1, host2, host3 is complete")
+	expectOutput(t, output, status, 0, "the upgrade of host1, host2, host3 is complete", "troupe secret export-key")
 	l.Await(asUser("troupe trouble") + " | grep -x 'all is well'")
 
 	// The next upgrade skips the hosts that have the package.

@@ -102,6 +102,9 @@ func (r *rolling) run(ctx context.Context, words []string) error {
 		}
 	}
 	r.report("the %s of %s is complete", r.action.kind().Verb(), names(r.hosts))
+	if r.action.kind() == local.HostMaintenance_UPGRADE {
+		r.remindOfDataKey(ctx)
+	}
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/remote"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -94,4 +95,17 @@ func (r *rolling) backUp(ctx context.Context) error {
 		return fmt.Errorf("save the masters' state: %w; no host was upgraded", err)
 	}
 	return nil
+}
+
+// remindOfDataKey prints a reminder unless an operator has the data key. A cluster without secrets gets some with the next change of a
+// Compose service that has a password.
+func (r *rolling) remindOfDataKey(ctx context.Context) {
+	var storage *local.SecretStorage
+	if s, err := r.find(ctx); err == nil {
+		storage, _ = secretapi.Storage(ctx, s.leader) // After an error, a needless reminder does no harm.
+	}
+	if !storage.GetKeyExported() {
+		r.report("passwords from .env files are stored as secrets, which a backup can't restore without the data key; " +
+			"save that key once: troupe secret export-key data.key")
+	}
 }
