@@ -11,11 +11,11 @@ import (
 
 // NamedVolumes returns the named volumes of an app. It asks Marathon only if the definition has any.
 func NamedVolumes(ctx context.Context, client marathonapi.Client, app marathonapi.App) ([]marathonapi.Volume, error) {
-	if !slices.ContainsFunc(app.Container.Volumes, func(m marathonapi.Mount) bool { return m.Persistent != nil && m.Persistent.Name != "" }) {
+	if !slices.ContainsFunc(app.GetContainer().GetVolumes(), func(m *pb.Volume) bool { return m.GetPersistent().GetName() != "" }) {
 		return nil, nil
 	}
 	volumes, err := client.Volumes(ctx)
-	return slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return !slices.Contains(v.Apps, app.ID) }), err
+	return slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return !slices.Contains(v.Apps, app.GetId()) }), err
 }
 
 // OwnVolumesAt returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
@@ -35,7 +35,7 @@ func OwnVolumesAt(ctx context.Context, client marathonapi.Client, id string, pod
 		var found marathonapi.App
 		found, err = client.App(ctx, id)
 		for _, task := range found.Tasks {
-			add(task.Host, task.LocalVolumes)
+			add(task.GetHost(), task.LocalVolumes)
 		}
 	}
 	if cli.IsNotFound(err) {

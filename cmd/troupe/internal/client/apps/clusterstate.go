@@ -3,17 +3,14 @@ package apps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -45,78 +42,35 @@ func (s *clusterState) get(path string, result any) bool {
 	return err == nil
 }
 
-func (s *clusterState) decode(text json.RawMessage, into proto.Message) {
-	if text == nil || string(text) == "null" {
-		return
-	}
-	if err := DecodeMessage(text, into); err != nil {
-		s.err = cmp.Or(s.err, fmt.Errorf("unexpected response of %s: %w", s.Name(), err))
-	}
-}
-
-// definition decodes an app or a pod; nil if there is none.
-func (s *clusterState) definition(text json.RawMessage) *pb.App {
-	var shape struct{ Containers json.RawMessage }
-	if json.Unmarshal(text, &shape) != nil {
-		return nil
-	}
-	app, pod := &pb.App{}, &pb.Pod{}
-	if shape.Containers == nil {
-		s.decode(text, app)
-		return app
-	}
-	s.decode(text, pod)
-	return &pb.App{Id: pod.Id, Pod: pod, Version: pod.Version, Labels: pod.Labels, Instances: new(pod.GetScaling().GetInstances())}
-}
-
 func (s *clusterState) Now() time.Time { return time.Now() }
 
 func (s *clusterState) App(id string) *pb.AppStatus {
 	if _, isRead := s.statuses[id]; !isRead {
-		if s.statuses[id] = s.readApp(id); s.statuses[id] == nil {
-			s.statuses[id] = s.readPod(id)
+		status := s.readApp(id)
+		if status == nil {
+			status = s.readPod(id)
+		}
+		if s.statuses[id] = status; status != nil && status.Rollout == nil { // The original Marathon reports none.
+			status.Rollout = &pb.Rollout{}
 		}
 	}
 	return s.statuses[id]
 }
 
 func (s *clusterState) readApp(id string) *pb.AppStatus {
-	var found struct{ App json.RawMessage }
-	var shown struct {
-		Tasks                                     []json.RawMessage
-		TasksRunning, TasksHealthy, TasksFinished int32
-		Deployments                               []struct{ ID string }
-		LastTaskFailure, Rollout                  json.RawMessage
-	}
-	if !s.get(builtin.AppPath(id, "?embed=app.rollout"), &found) || json.Unmarshal(found.App, &shown) != nil {
-		return nil
-	}
-	status := &pb.AppStatus{
-		App: s.definition(found.App), Running: shown.TasksRunning, Healthy: shown.TasksHealthy, Finished: shown.TasksFinished,
-		LastFailure: &pb.TaskFailure{}, Rollout: &pb.Rollout{},
-	}
-	s.decode(shown.LastTaskFailure, status.LastFailure)
-	s.decode(shown.Rollout, status.Rollout)
-	for _, text := range shown.Tasks {
-		status.Tasks = append(status.Tasks, &pb.Task{})
-		s.decode(text, status.Tasks[len(status.Tasks)-1])
-	}
-	for _, d := range shown.Deployments {
-		status.Deployments = append(status.Deployments, d.ID)
-	}
-	return status
+	var found struct{ App marathonapi.App }
+	s.get(builtin.AppPath(id, "?embed=app.rollout"), &found)
+	return found.App.AppStatus
 }
 
 func (s *clusterState) readPod(id string) *pb.AppStatus {
-	var shown struct {
-		Spec, Rollout      json.RawMessage
-		TerminationHistory []struct{ Message string }
-	}
+	var shown marathonapi.Pod
 	if !s.get("/v2/pods"+id+"::status?embed=pod.rollout", &shown) || shown.Spec == nil {
 		return nil
 	}
-	status := &pb.AppStatus{App: s.definition(shown.Spec), Rollout: &pb.Rollout{}}
-	s.decode(shown.Rollout, status.Rollout)
+	pod := shown.Spec
+	app := &pb.App{Id: pod.Id, Pod: pod, Version: pod.Version, Labels: pod.Labels, Instances: new(pod.GetScaling().GetInstances())}
+	status := &pb.AppStatus{App: app, Rollout: shown.Rollout}
 	for _, ended := range shown.TerminationHistory {
 		status.LastFailure = &pb.TaskFailure{Message: &ended.Message}
 	}

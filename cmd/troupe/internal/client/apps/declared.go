@@ -129,12 +129,12 @@ func (c *Change) StateOf(ctx context.Context, part *pb.Part, t *pb.Target) strin
 		app.Diagnosis = pod.Diagnosis
 	}
 	switch {
-	case part.State == pb.Part_PAUSED && (app.Reason(appstate.Canary) != nil || app.Diagnosis.Diagnosis == nil):
+	case part.State == pb.Part_PAUSED && (app.Reason(appstate.Canary) != nil || app.Diagnosis == nil):
 		return DescribeCanaries(app)
 	case err != nil:
-	case app.TasksFinished >= max(app.Instances, 1) || app.IsReleaseStep():
+	case app.Finished >= max(app.GetInstances(), 1) || app.RunsItself():
 		return finished
-	case app.Instances == 0 && !app.IsComputed(): // Somebody may have stopped it since the plan was made.
+	case app.IsStopped(): // Somebody may have stopped it since the plan was made.
 		return stopped
 	}
 	return "running"
@@ -202,7 +202,7 @@ func (d Declared) Existing(ctx context.Context) (Existing, error) {
 func (d Declared) AddHosts(ctx context.Context, id string, hosts map[string]string) error {
 	app, err := d.App(ctx, id)
 	for _, task := range app.Tasks {
-		hosts[task.SlaveID] = task.Host
+		hosts[task.GetSlaveId()] = task.GetHost()
 	}
 	return err
 }
@@ -211,8 +211,8 @@ func (d Declared) AddHosts(ctx context.Context, id string, hosts map[string]stri
 func (d Declared) OutdatedDefinition(ctx context.Context, id string) (definition map[string]any, err error) {
 	app, err := d.App(ctx, id)
 	for _, task := range app.Tasks {
-		if task.Version < app.VersionInfo.LastConfigChangeAt { // Versions are times.
-			return d.AppVersion(ctx, id, task.Version)
+		if task.GetVersion() < app.GetVersionInfo().GetLastConfigChangeAt() { // Versions are times.
+			return d.AppVersion(ctx, id, task.GetVersion())
 		}
 	}
 	return nil, err

@@ -23,7 +23,7 @@ func lacksNetwork(ctx context.Context, client marathonapi.Client, app marathonap
 		return false
 	}
 	owner, err := client.App(ctx, app.NetworkOwner())
-	return err == nil && owner.TasksRunning == 0
+	return err == nil && owner.Running == 0
 }
 
 // rejoinTime limits the wait for the services that restart with the owner of their network.
@@ -41,11 +41,11 @@ func (c *Change) AwaitSharers(ctx context.Context, part *pb.Part) {
 		if TargetOf(part, sharer.NetworkOwner()) == nil || lacksNetwork(ctx, c.API, sharer) {
 			continue
 		}
-		app, _ := c.App(ctx, sharer.ID) // The change itself has succeeded.
-		for id := app.ID; app.TasksRunning+app.TasksFinished < app.Instances && len(app.Deployments) == 0; {
+		app, _ := c.App(ctx, sharer.GetId()) // The change itself has succeeded.
+		for id := app.GetId(); app.Running+app.Finished < app.GetInstances() && len(app.Deployments) == 0; {
 			var err error
 			sleep.For(ctx, marathonapi.PollInterval)
-			if app, err = c.App(ctx, id, marathonapi.EmbedRollout); err != nil || app.Rollout.Failures >= operation.Tolerated {
+			if app, err = c.App(ctx, id, marathonapi.EmbedRollout); err != nil || app.Rollout.GetFailures() >= operation.Tolerated {
 				fmt.Fprintf(c.Out, "warning: %s hasn't started again with the service whose network it uses. Show the cause: troupe why %[1]s\n", cli.Printable(id))
 				break
 			}

@@ -57,7 +57,7 @@ func (f Rollouts) AwaitDomains(ctx context.Context, app marathonapi.App, began t
 		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return app, context.Cause(ctx)
 		}
-		app, err = f.App(ctx, app.ID, marathonapi.EmbedDomains)
+		app, err = f.App(ctx, app.GetId(), marathonapi.EmbedDomains)
 	}
 	return app, err
 }
@@ -67,13 +67,13 @@ func ReportOpened(ctx context.Context, client marathonapi.Client, warnings io.Wr
 	if !before.IsProtected() {
 		return
 	}
-	after, err := client.App(ctx, before.ID)
+	after, err := client.App(ctx, before.GetId())
 	if err != nil || after.Labels[pb.DomainLabel] == "" {
 		return
 	}
 	for _, lost := range [][2]string{{pb.PasswordLabel, "without a password"}, {pb.AllowLabel, "to all addresses"}} {
 		if before.Labels[lost[0]] != "" && after.Labels[lost[0]] == "" {
-			fmt.Fprintln(warnings, cli.Printable("warning: this version of "+after.ID+" serves "+after.Labels[pb.DomainLabel]+" "+lost[1]))
+			fmt.Fprintln(warnings, cli.Printable("warning: this version of "+after.GetId()+" serves "+after.Labels[pb.DomainLabel]+" "+lost[1]))
 		}
 	}
 }

@@ -212,8 +212,8 @@ const keepsNewImage = "keeps its new version, because its new image may have con
 func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *pb.Target, failed string) string {
 	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
 	incomplete := "not complete, because it is deployed together with " + failed + "."
-	switch abort := app.Rollout.Abort; {
-	case (restored.GetReason() == pb.Target_RELATED || restored.GetReason() == pb.Target_REVISED) && app.IsReleaseStep():
+	switch abort := app.Rollout.GetAbort(); {
+	case (restored.GetReason() == pb.Target_RELATED || restored.GetReason() == pb.Target_REVISED) && app.RunsItself():
 		return describeRestored(restored) + " What its new version has done is not undone."
 	case restored.GetReason() == pb.Target_RELATED:
 		return describeRestored(restored) + " It shares its image or a port with a service that was restored."
@@ -297,7 +297,7 @@ func (c *Change) explain(ctx context.Context, t *pb.Target, f *pb.Failure) strin
 		return explanation
 	}
 	requested := c.requested(t.Id)
-	explanation += suggestPushed(ctx, c.API, cmp.Or(append(requested.Tags(), c.Before[t.Id].Container.Docker.Image)...))
+	explanation += suggestPushed(ctx, c.API, cmp.Or(append(requested.Tags(), c.Before[t.Id].GetContainer().GetDocker().GetImage())...))
 	if t.Before == nil && c.request.Kind == "apply" && requested.Tags() != nil {
 		explanation += "\nIf you push a corrected image with the same tag, add --pull to the next apply."
 	}
@@ -339,16 +339,16 @@ func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
 func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string {
 	app, _ := c.App(ctx, t.Id, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis) // The failure matters more.
 	id := cli.Printable(t.Id)
-	serving, before := app.OldInstances(t.Version), int(t.Before.GetRunning())
+	serving, before := app.CountRunning(t.Version, false), t.Before.GetRunning()
 	if t.Repeated { // An instance of the failing version may have been running at the start.
-		before -= int(t.Before.GetCurrent())
+		before -= t.Before.GetCurrent()
 	}
 	found, _ := ReadVersions(ctx, c.API, t.Id)
 	version, state := found.History.LastWorking(false), "No old instance is running."
 	switch {
 	case app.Rollout.IsAtGate():
 		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
-	case app.Reason(appstate.Unreachable) != nil && app.HasPersistentVolume():
+	case app.Reason(appstate.Unreachable) != nil && app.IsStateful():
 		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
 	case slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }): // explainRemoved adds how to restore it.
 		return "Fix it and run the command again."

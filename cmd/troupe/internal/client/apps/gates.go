@@ -38,12 +38,13 @@ func explainNotCreated(ctx context.Context, client marathonapi.Client, id string
 	return e, nil
 }
 
-// gateOf returns an app of a deployment that waits at a gate, with the state of the gate; otherwise an empty app.
-func gateOf(ctx context.Context, client marathonapi.Client, d *pb.Deployment) (app marathonapi.App) {
-	if marathonapi.IsAtGate(d) && len(d.AffectedApps) > 0 {
-		app, _ = client.App(ctx, d.AffectedApps[0], marathonapi.EmbedRollout)
+// gateOf returns the state of the gate at which a deployment waits; nil if there is none.
+func gateOf(ctx context.Context, client marathonapi.Client, d *pb.Deployment) *pb.Rollout {
+	if !marathonapi.IsAtGate(d) || len(d.AffectedApps) == 0 {
+		return nil
 	}
-	return app
+	app, _ := client.App(ctx, d.AffectedApps[0], marathonapi.EmbedRollout)
+	return app.Rollout
 }
 
 // checkAborted returns an error if a deployment was aborted.

@@ -34,7 +34,7 @@ func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, se
 			return nil, ErrNotPinned
 		}
 		for _, task := range app.Tasks {
-			hosts = append(hosts, task.SlaveID)
+			hosts = append(hosts, task.GetSlaveId())
 		}
 	}
 	for _, tag := range tags {
@@ -62,8 +62,8 @@ func (d Declared) FirstImage(ctx context.Context, agents preflight.Agents, servi
 	}
 	// The launch may have credentials that the lookup lacks.
 	pullsItself := func(s Definition) bool {
-		docker := s.Spec().Container.Docker
-		return docker.PullConfig != nil || docker.ForcePullImage
+		docker := s.Spec().GetContainer().GetDocker()
+		return docker.GetPullConfig() != nil || docker.GetForcePullImage()
 	}
 	if stored.Digest == "" || slices.ContainsFunc(services, pullsItself) {
 		return ""
@@ -91,20 +91,15 @@ func (d Declared) ProjectImages(ctx context.Context, group string) (found Projec
 }
 
 // Spec returns the typed fields of the definition.
-func (s Definition) Spec() marathonapi.Spec { return marathonapi.SpecOf(s.Fields) }
+func (s Definition) Spec() *pb.App { return marathonapi.SpecOf(s.Fields) }
 
 // Tags returns the images that the definition names by a tag.
-func (s Definition) Tags() []string { return s.Spec().Tags() }
+func (s Definition) Tags() []string { return marathonapi.Tags(s.Spec()) }
 
 func (s Definition) neverPulls() bool { return s.Spec().Labels[pb.PullPolicyLabel] == "never" }
 
 // IsComposeService reports whether the definition comes from a Compose file.
-func (s Definition) IsComposeService() bool { return isComposeService(s.Spec()) }
-
-func isComposeService(spec marathonapi.Spec) bool {
-	_, has := spec.Labels[pb.ComposeLabel]
-	return has
-}
+func (s Definition) IsComposeService() bool { return s.Spec().IsComposeService() }
 
 // ImagesFor returns the images, as NAME@DIGEST, that a service gets from a request with the given ones. A Compose service also
 // gets those that were looked up for other services, whatever its pull policy is.
@@ -129,5 +124,5 @@ func (d Declared) WithImages(images []string) Declared {
 // ImagesOf returns the known images of an app's latest definition, as NAME@DIGEST.
 func (d Declared) ImagesOf(ctx context.Context, id string) ([]string, error) {
 	app, err := d.App(ctx, id, marathonapi.EmbedImages)
-	return app.Images, err
+	return app.Images.GetNames(), err
 }

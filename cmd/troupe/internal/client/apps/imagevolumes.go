@@ -24,12 +24,12 @@ import (
 // This file warns about the folders that the image of an app declares with VOLUME, and that no volume keeps.
 
 // RefreshedTag returns the image of an app if each update or restart asks the registry for it, as in Marathon; otherwise it is empty.
-func RefreshedTag(app marathonapi.Spec) string {
-	tags, policy := app.Tags(), app.Labels[pb.PullPolicyLabel]
+func RefreshedTag(app *pb.App) string {
+	tags, policy := marathonapi.Tags(app), app.Labels[pb.PullPolicyLabel]
 	if len(tags) != 1 || policy == "missing" || policy == "never" {
 		return ""
 	}
-	if app.Container.Docker.ForcePullImage || !isComposeService(app) && app.Container.Type == "DOCKER" && isLatest(tags[0]) {
+	if c := app.GetContainer(); c.GetDocker().GetForcePullImage() || !app.IsComposeService() && c.GetType() == "DOCKER" && isLatest(tags[0]) {
 		return tags[0]
 	}
 	return ""
@@ -43,7 +43,7 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 		d.AddHosts(ctx, id, hosts) // Without them, any agent is queried.
 		return preflight.ListAgents(ctx, d.Service)
 	})
-	if change.Restart && marathonapi.SpecOf(change.Before).HasWritableMount() {
+	if change.Restart && marathonapi.HasWritableMount(marathonapi.SpecOf(change.Before)) {
 		if known, _ := d.ImagesOf(ctx, id); len(known) == 1 { // Without it, the tag is looked up.
 			change.formerImage = known[0]
 			if tag := RefreshedTag(marathonapi.SpecOf(change.After)); tag != "" && len(change.NewImages) == 0 {
@@ -68,14 +68,14 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePaths, error)) string {
 	before, after := marathonapi.SpecOf(s.Before), marathonapi.SpecOf(s.After)
 	if s.Before == nil { // Marathon compares its mounts with those of its predecessor.
-		before.Container.Docker.Image, before.Container.Volumes = s.PredecessorImage, after.Container.Volumes
+		before.Container = &pb.Container{Docker: &pb.Docker{Image: &s.PredecessorImage}, Volumes: after.GetContainer().GetVolumes()}
 	}
-	former, next := before.Container.Docker.Image, after.Container.Docker.Image
+	former, next := before.GetContainer().GetDocker().GetImage(), after.GetContainer().GetDocker().GetImage()
 	if next != "" && len(s.NewImages) == 1 {
 		next = s.NewImages[0]
 	}
 	next = cmp.Or(s.nextImage, next)
-	if former == "" || next == "" || next == former || next == s.formerImage || !before.HasWritableMount() {
+	if former == "" || slices.Contains([]string{"", former, s.formerImage}, next) || !marathonapi.HasWritableMount(before) {
 		return ""
 	}
 	declared, _ := lookUp(next)
@@ -102,8 +102,8 @@ func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePa
 // HasRunningImage reports whether an agent has the image of an app, and returns both.
 func HasRunningImage(a marathonapi.App) (image, agentID string, found bool) {
 	for _, task := range a.Tasks {
-		if task.State == "TASK_RUNNING" && a.Container.Docker.Image != "" {
-			return a.Container.Docker.Image, task.SlaveID, true
+		if task.GetState() == "TASK_RUNNING" && a.GetContainer().GetDocker().GetImage() != "" {
+			return a.GetContainer().GetDocker().GetImage(), task.GetSlaveId(), true
 		}
 	}
 	return "", "", false
@@ -115,13 +115,13 @@ func EmptiedFolders(ctx context.Context, a marathonapi.App, leader cli.Endpoint)
 	if !found {
 		return "", ""
 	}
-	paths := anonymous.Unmounted(a.Fields(), preflight.StoredImageVolumes(ctx, leader, agentID, image, appid.Parent(a.ID)))
+	paths := anonymous.Unmounted(a.Fields(), preflight.StoredImageVolumes(ctx, leader, agentID, image, appid.Parent(a.GetId())))
 	if len(paths) == 0 {
 		return "", ""
 	}
 	problem = fmt.Sprintf("the files in %s are lost at each restart: the image declares a VOLUME there, but the app has no volume", strings.Join(paths, " and "))
-	if a.Instances > 1 {
+	if a.GetInstances() > 1 {
 		return problem, "To keep them, give each instance a persistent volume without a name, or run only one instance."
 	}
-	return problem, "To keep future files, add an empty volume: " + text.ShellLine("troupe", "app", "update", a.ID, "--volume="+paths[0])
+	return problem, "To keep future files, add an empty volume: " + text.ShellLine("troupe", "app", "update", a.GetId(), "--volume="+paths[0])
 }

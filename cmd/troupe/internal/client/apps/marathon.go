@@ -62,9 +62,9 @@ func (p Marathon) Complete(command *cobra.Command, args []string, typed string) 
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return cli.CompleteFrom(func(ctx context.Context) (ids []string, err error) {
-		apps, err := p.Apps(ctx)
+		apps, err := p.Summaries(ctx)
 		for _, app := range apps {
-			ids = append(ids, strings.TrimPrefix(app.ID, "/"))
+			ids = append(ids, strings.TrimPrefix(app.GetId(), "/"))
 		}
 		return ids, err
 	})(command, args, typed)
@@ -134,7 +134,7 @@ func awaitDeployment(ctx context.Context, client marathonapi.Client, begun begun
 		switch {
 		case at < 0 && gated:
 			return checkAborted(ctx, client, begun.DeploymentID)
-		case at < 0, gateOf(ctx, client, deployments[at]).Rollout.AwaitsPromotion():
+		case at < 0, gateOf(ctx, client, deployments[at]).AwaitsPromotion():
 			return nil
 		}
 		if marathonapi.IsAtGate(deployments[at]) {
@@ -211,8 +211,8 @@ func explainLock(ctx context.Context, client marathonapi.Client, locked *LockedE
 		return cli.ForScripts(cli.Refused(locked))
 	}
 	next := cancelAdvice(locked.deployments[0])
-	if app := gateOf(ctx, client, locked.deployments[0]); app.Rollout.AwaitsPromotion() {
-		next = "its canaries are ready: run `troupe app promote " + cli.Printable(app.ID) + "` to continue it, " + next
+	if d := locked.deployments[0]; gateOf(ctx, client, d).AwaitsPromotion() {
+		next = "its canaries are ready: run `troupe app promote " + cli.Printable(d.AffectedApps[0]) + "` to continue it, " + next
 	}
 	locked.error = fmt.Errorf("%s. %s, or use --force to replace it with this change", text, strings.ToUpper(next[:1])+next[1:])
 	return cli.ForScripts(cli.Refused(locked))

@@ -13,12 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -109,11 +106,6 @@ func (c *Change) call(ctx context.Context, method, path string, body any) error 
 	}
 	c.Op = op
 	return nil
-}
-
-// DecodeMessage decodes a part of a response. It ignores unknown fields.
-func DecodeMessage(text []byte, into proto.Message) error {
-	return builtin.Decode(text, into)
 }
 
 func (c *Change) path() string { return "/v2/operations/" + url.PathEscape(c.Op.Id) }

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -28,15 +29,15 @@ var ClientsOf = map[routing.PortAccess]struct{ short, Long string }{
 type shownPorts []routing.AppPort
 
 // Find returns the entry for a port of a task; zero if it is unknown.
-func (all shownPorts) Find(task string, port int) routing.AppPort {
-	if at := slices.IndexFunc(all, func(p routing.AppPort) bool { return p.TaskID == task && int(p.Port) == port }); at >= 0 {
+func (all shownPorts) Find(task string, port int32) routing.AppPort {
+	if at := slices.IndexFunc(all, func(p routing.AppPort) bool { return p.TaskID == task && int32(p.Port) == port }); at >= 0 {
 		return all[at]
 	}
 	return routing.AppPort{}
 }
 
 // Column returns the clients of a task's ports. It names the ports only if they differ.
-func (all shownPorts) Column(task string, ports []int) string {
+func (all shownPorts) Column(task string, ports []int32) string {
 	var clients, named []string
 	for _, port := range ports {
 		if words, isKnown := ClientsOf[all.Find(task, port).Access]; isKnown {
@@ -75,7 +76,7 @@ func (all shownPorts) ClosedByDefault(app marathonapi.App) string {
 	if len(numbers) > listed {
 		ports += fmt.Sprintf(" and %d more", len(numbers)-listed)
 	}
-	return fmt.Sprintf("port %s of %s is private: only the cluster's hosts reach it, because %s", ports, app.ID, reason)
+	return fmt.Sprintf("port %s of %s is private: only the cluster's hosts reach it, because %s", ports, app.GetId(), reason)
 }
 
 // WarnOfBypass warns if clients can reach a protected app without a load balancer.
@@ -86,7 +87,7 @@ func WarnOfBypass(ctx context.Context, client marathonapi.Client, warnings io.Wr
 	for _, port := range PortsOf(ctx, client, app) {
 		if port.Access == routing.AccessAnyone || port.Access == routing.AccessBypass {
 			fmt.Fprintf(warnings, "warning: port %d of %s is open to anyone who can reach its host, without the protection of its domains. "+
-				"Set private: true in its port mapping; on the host's network, close it with a firewall.\n", port.Port, app.ID)
+				"Set private: true in its port mapping; on the host's network, close it with a firewall.\n", port.Port, app.GetId())
 			return
 		}
 	}
@@ -97,13 +98,13 @@ func PortsOf(ctx context.Context, client marathonapi.Client, app marathonapi.App
 	if !hasPorts(app) {
 		return nil
 	}
-	return preflight.AppPorts(ctx, client.Service, app.ID)
+	return preflight.AppPorts(ctx, client.Service, app.GetId())
 }
 
 // explainClosedPorts adds the result of ClosedByDefault to the summary of an app. Closed ports are no problem, so they aren't a reason.
 func explainClosedPorts(ctx context.Context, e *explain.Explanation, app marathonapi.App, leader cli.Endpoint) {
 	var ports shownPorts
-	if !hasPorts(app) || leader.Get(ctx, routing.AppPortsPath+"?app="+url.QueryEscape(app.ID), &ports) != nil {
+	if !hasPorts(app) || leader.Get(ctx, routing.AppPortsPath+"?app="+url.QueryEscape(app.GetId()), &ports) != nil {
 		return
 	}
 	if sentence := ports.ClosedByDefault(app); sentence != "" {
@@ -112,5 +113,5 @@ func explainClosedPorts(ctx context.Context, e *explain.Explanation, app maratho
 }
 
 func hasPorts(app marathonapi.App) bool {
-	return slices.ContainsFunc(app.Tasks, func(task marathonapi.Task) bool { return len(task.Ports) > 0 })
+	return slices.ContainsFunc(app.Tasks, func(task *pb.Task) bool { return len(task.Ports) > 0 })
 }

@@ -22,7 +22,7 @@ func FollowsPushes(image, policy string) bool {
 func (s Definition) PushedTags() (reduced Definition, found bool) {
 	var containers []any
 	spec := s.Spec()
-	for _, tag := range spec.Tags() {
+	for _, tag := range marathonapi.Tags(spec) {
 		if FollowsPushes(tag, spec.Labels[pb.PullPolicyLabel]) {
 			containers = append(containers, map[string]any{"image": map[string]any{"id": tag}})
 		}

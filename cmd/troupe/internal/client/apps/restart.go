@@ -28,7 +28,7 @@ func (d Declared) IsFinished(ctx context.Context, s Definition) bool {
 		return false
 	}
 	app, err := d.App(ctx, s.ID)
-	return err == nil && app.TasksFinished >= app.Instances && len(app.Deployments) == 0
+	return err == nil && app.Finished >= app.GetInstances() && len(app.Deployments) == 0
 }
 
 // CheckRestart returns the error of Restart for deployments in progress, without changing anything.
@@ -69,7 +69,7 @@ func (d Declared) HasRejected(ctx context.Context, id, changed string, hasNewTas
 	app, err := d.App(ctx, id, marathonapi.EmbedRollout)
 	found, other := ReadVersions(ctx, d.API, id)
 	deploying := len(app.Deployments) > 0
-	if err != nil || other != nil || hasNewTasks && !deploying && app.Rollout.Failures == 0 {
+	if works := hasNewTasks && !deploying && app.Rollout.GetFailures() == 0; err != nil || other != nil || works {
 		return false
 	}
 	isComplete := true

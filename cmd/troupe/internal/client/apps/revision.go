@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -38,12 +37,9 @@ type Revision struct {
 
 // ReadRevisions returns an empty result for the original Marathon.
 func ReadRevisions(ctx context.Context, client marathonapi.Client, group, query string) (*pb.RevisionsFound, error) {
-	var text json.RawMessage
 	found := &pb.RevisionsFound{}
-	err := client.Get(ctx, "/v2/revisions"+(&url.URL{Path: group}).EscapedPath()+query, &text)
-	if err == nil {
-		err = DecodeMessage(text, found)
-	} else if rest.CodeOf(err) == calls.CodeUnknownPath {
+	err := client.Get(ctx, "/v2/revisions"+(&url.URL{Path: group}).EscapedPath()+query, found)
+	if rest.CodeOf(err) == calls.CodeUnknownPath {
 		err = nil
 	}
 	return found, err

@@ -71,7 +71,7 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 			if len(d.Routes) == 0 { // The app gets none of its requests.
 				continue
 			}
-			one := &site{d, a.ID, marathonapi.Title(d)}
+			one := &site{d, a.GetId(), marathonapi.Title(d)}
 			router.Add(d.Name, d.Routes[0].Path, one)
 			sites[d.Name] = append(sites[d.Name], one)
 		}

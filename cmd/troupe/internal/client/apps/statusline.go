@@ -88,13 +88,13 @@ func (c *Change) describe(ctx context.Context, t *pb.Target) (text string, hasRe
 	if err != nil { // It can be a pod.
 		return id + ": waiting for the deployment", false
 	}
-	if last := c.statuses[statusKey(t)]; last != "" && app.Version > t.Version { // Its rollback has just begun.
+	if last := c.statuses[statusKey(t)]; last != "" && app.GetVersion() > t.Version { // Its rollback has just begun.
 		return id + ": " + last, false
 	}
 	gate, awaited := app.Reason(appstate.Release, appstate.Canary), app.Reason(appstate.Dependency)
 	obstacle := app.Obstacle(appstate.Release, appstate.Canary, appstate.Dependency)
 	status := cmp.Or(pullProgress(ctx, c.API, app, t.Version), obstacle.GetText())
-	prefix, hasReason := fmt.Sprintf("%s: %d of %d new instances ready; ", id, app.Rollout.Ready, app.Instances), status != ""
+	prefix, hasReason := fmt.Sprintf("%s: %d of %d new instances ready; ", id, app.Rollout.GetReady(), app.GetInstances()), status != ""
 	switch {
 	case gate.GetCode() == appstate.Canary && hasReason:
 		status, prefix = gate.Text+"; "+status, id+": "
@@ -103,10 +103,10 @@ func (c *Change) describe(ctx context.Context, t *pb.Target) (text string, hasRe
 	case hasReason:
 	case awaited != nil:
 		status, prefix = awaited.Text, id+": "
-	case app.Rollout.Ready >= app.Instances: // All other instances are about to stop.
-		status = fmt.Sprintf("%d old instances still running", max(0, app.TasksRunning-app.Rollout.Ready))
+	case app.Rollout.GetReady() >= app.GetInstances(): // All other instances are about to stop.
+		status = fmt.Sprintf("%d old instances still running", max(0, app.Running-app.Rollout.GetReady()))
 	default:
-		status = fmt.Sprintf("%d old instances still running", app.OldInstances(t.Version))
+		status = fmt.Sprintf("%d old instances still running", app.CountRunning(t.Version, false))
 	}
 	c.statuses[statusKey(t)] = cli.Printable(status)
 	return prefix + c.statuses[statusKey(t)], hasReason
@@ -120,10 +120,10 @@ func pullProgress(ctx context.Context, client marathonapi.Client, app marathonap
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The agent may be unreachable from here.
 	defer cancel()
 	for _, task := range app.Tasks {
-		if task.Version != version || task.State != "TASK_STAGING" && task.State != "TASK_STARTING" {
+		if task.GetVersion() != version || task.GetState() != "TASK_STAGING" && task.GetState() != "TASK_STARTING" {
 			continue
 		}
-		if lines := lastOutput(ctx, client, task.ID); len(lines) > 0 && strings.HasPrefix(lines[len(lines)-1], "Pulling image ") {
+		if lines := lastOutput(ctx, client, task.GetId()); len(lines) > 0 && strings.HasPrefix(lines[len(lines)-1], "Pulling image ") {
 			return "p" + lines[len(lines)-1][1:]
 		}
 	}

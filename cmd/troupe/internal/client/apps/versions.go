@@ -56,7 +56,7 @@ func ReadVersions(ctx context.Context, client marathonapi.Client, id string) (Ve
 		typed.Version, found.History.Versions = &found.Versions[i], append(found.History.Versions, typed)
 		delete(definition, "version")
 		delete(definition, "versionInfo")
-		if HasComputedInstances(definition) {
+		if typed.IsComputed() {
 			delete(definition, "instances")
 		}
 	}
@@ -82,12 +82,7 @@ func (v Versions) ChangesTo(version string, keepsSize bool) string {
 
 // IsStopped reports whether the definition of an app has 0 instances, and runs nothing until it is scaled.
 func IsStopped(definition map[string]any) bool {
-	return fmt.Sprint(definition["instances"]) == "0" && !HasComputedInstances(definition) && !IsReleaseStep(definition)
-}
-
-// IsReleaseStep reports whether an app only runs as a release.
-func IsReleaseStep(definition map[string]any) bool {
-	return marathonapi.SpecOf(definition).HasOnlyRelease()
+	return fmt.Sprint(definition["instances"]) == "0" && marathonapi.SpecOf(definition).IsStopped()
 }
 
 // ShownVersion is a version of an app with its changes.

@@ -104,11 +104,12 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 	} else if err != nil {
 		return explainMissing(ctx, client, appid.Absolute(id), err)
 	}
-	counts := &pb.Diagnosis{Id: app.ID, Summary: fmt.Sprintf("%d of %d instances are running.", app.TasksRunning, app.Instances)}
-	e := explanationOf("app", cmp.Or(app.Diagnosis.Diagnosis, counts))
+	counts := &pb.Diagnosis{Id: app.GetId(), Summary: fmt.Sprintf("%d of %d instances are running.", app.Running, app.GetInstances())}
+	e := explanationOf("app", cmp.Or(app.Diagnosis, counts))
 	if hosts := app.Diagnosis.GetAllowedHosts(); app.Reason("old_instance") == nil {
 		allows := func(host string) bool { return hosts == nil || slices.Contains(hosts.Names, host) }
-		preflight.ExplainShortage(ctx, leader, e, preflight.Demand{Role: app.Role, CPUs: app.CPUs, Mem: app.Mem, Disk: app.Disk}, allows)
+		demand := preflight.Demand{Role: app.GetRole(), CPUs: app.GetCpus(), Mem: app.GetMem(), Disk: app.GetDisk()}
+		preflight.ExplainShortage(ctx, leader, e, demand, allows)
 	}
 	explainDomains(ctx, e, app.Domains)
 	e.Summary += app.route
@@ -145,8 +146,8 @@ func appOrPod(ctx context.Context, client marathonapi.Client, id string) (marath
 	if !cli.IsNotFound(err) {
 		return app, err
 	}
-	if pod, other := client.Pod(ctx, id, marathonapi.EmbedDiagnosis); other == nil && pod.Diagnosis.Diagnosis != nil {
-		return marathonapi.App{Spec: marathonapi.Spec{ID: pod.ID}, Diagnosis: pod.Diagnosis}, nil
+	if pod, other := client.Pod(ctx, id, marathonapi.EmbedDiagnosis); other == nil && pod.Diagnosis != nil {
+		return marathonapi.AppOf(&pb.AppStatus{App: &pb.App{Id: &pod.ID}, Diagnosis: pod.Diagnosis}), nil
 	}
 	return app, err
 }

@@ -2,6 +2,7 @@ package marathonapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,37 +15,67 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// App is an app with its state.
+// App is the definition of an app together with its pb.AppStatus, as in Marathon's JSON. The client sets both, also after an error.
 type App struct {
-	Spec
-	Version     string
-	VersionInfo struct {
-		LastConfigChangeAt string
-		AppliedInstances   *int
-	}
-	Tasks                                     []Task
-	TasksRunning, TasksHealthy, TasksFinished int
-	Deployments                               []struct{ ID string }
-	LastTaskFailure                           *pb.TaskFailure
-
-	// The following fields need an Embed.
-	Images        []string // NAME@DIGEST; nil if Marathon doesn't record them
-	Scaling       []*pb.ScalingNote
-	Names         *pb.ServiceNames
-	Domains       []*pb.DomainStatus
-	Rollout       Rollout
-	UnusedVolumes []string
-	State         string
-	Diagnosis     Diagnosis
-
+	*pb.App
+	status
 	text json.RawMessage
+}
+
+// status adds a level, so that the names that both messages have, such as Instances, are those of the definition.
+type status struct{ *pb.AppStatus }
+
+// AppOf returns the App for a status with a definition.
+func AppOf(s *pb.AppStatus) App { return App{App: s.App, status: status{s}} }
+
+// shownStatus adds the fields that have other names or forms in JSON. It is the inverse of the gateway's appendApp.
+type shownStatus struct {
+	*pb.AppStatus
+	TasksStaged, TasksRunning, TasksHealthy, TasksUnhealthy, TasksFinished int32
+
+	LastTaskFailure *pb.TaskFailure
+	Deployments     []struct{ ID string } `json:"deployments"`
+	Images          []string              `json:"images"`
+}
+
+func (shown shownStatus) with(definition *pb.App, text []byte) App {
+	s := cmp.Or(shown.AppStatus, &pb.AppStatus{})
+	s.App, s.LastFailure = definition, shown.LastTaskFailure
+	s.Staged, s.Running, s.Finished = shown.TasksStaged, shown.TasksRunning, shown.TasksFinished
+	s.Healthy, s.Unhealthy = shown.TasksHealthy, shown.TasksUnhealthy
+	for _, d := range shown.Deployments {
+		s.Deployments = append(s.Deployments, d.ID)
+	}
+	if shown.Images != nil {
+		s.Images = &pb.Images{Names: shown.Images}
+	}
+	return App{definition, status{s}, bytes.Clone(text)}
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (a *App) UnmarshalJSON(text []byte) error {
-	type fields App // without this method
-	a.text = bytes.Clone(text)
-	return builtin.Decode(text, (*fields)(a))
+	shown := struct {
+		*pb.App
+		shownStatus
+	}{App: &pb.App{}}
+	err := builtin.Decode(text, &shown)
+	*a = shown.with(shown.App, text)
+	return err
+}
+
+// summary is an App whose definition has only the fields for a table. This halves the time for a list; see BenchmarkList.
+type summary App
+
+func (a *summary) UnmarshalJSON(text []byte) error {
+	var shown struct {
+		ID           string
+		Instances    int32 `json:"instances"`
+		HealthChecks []*pb.HealthCheck
+		shownStatus
+	}
+	err := builtin.Decode(text, &shown)
+	*a = summary(shown.with(&pb.App{Id: &shown.ID, Instances: &shown.Instances, HealthChecks: shown.HealthChecks}, text))
+	return err
 }
 
 // MarshalJSON returns the JSON that Marathon has sent, which also has the fields that App lacks.
@@ -56,20 +87,6 @@ func (a App) Fields() map[string]any {
 	json.Unmarshal(a.text, &fields) // It was decoded before.
 	return fields
 }
-
-// Task is an instance of an app.
-type Task struct {
-	ID, AppID, State, Host, SlaveID, Version string
-	Ports                                    []int
-	MemberName                               string
-	Primary                                  *bool // nil unless it has the check for the primary
-	Canary, Leaving                          bool
-	LocalVolumes                             []*pb.LocalVolume
-	HealthCheckResults                       []struct{ Alive bool }
-}
-
-// IsPrimary reports whether the name of an app with members leads to this task.
-func (t Task) IsPrimary() bool { return t.Primary != nil && *t.Primary }
 
 // Embed requests further fields of an App.
 type Embed string
@@ -89,9 +106,9 @@ const (
 
 // App returns an app.
 func (c Client) App(ctx context.Context, id string, embed ...Embed) (App, error) {
-	var found struct{ App App }
+	found := struct{ App App }{AppOf(&pb.AppStatus{App: &pb.App{}})}
 	err := c.Get(ctx, builtin.AppPath(id, queryOf(url.Values{}, embed)), &found)
-	if err == nil && found.App.ID == "" { // "" requests the list of all apps, and * that of a group.
+	if err == nil && found.App.GetId() == "" { // "" requests the list of all apps, and * that of a group.
 		err = cli.UsageError{Err: fmt.Errorf("invalid app id %q", id)}
 	}
 	return found.App, err
@@ -100,6 +117,16 @@ func (c Client) App(ctx context.Context, id string, embed ...Embed) (App, error)
 // Apps returns all apps.
 func (c Client) Apps(ctx context.Context, embed ...Embed) ([]App, error) {
 	return c.apps(ctx, url.Values{}, embed...)
+}
+
+// Summaries is like Apps, but the definitions have only their IDs, instances and health checks. Their JSON is complete.
+func (c Client) Summaries(ctx context.Context, embed ...Embed) ([]App, error) {
+	found, err := builtin.Apps[summary](ctx, c.MarathonClient, queryOf(url.Values{}, embed))
+	apps := make([]App, len(found))
+	for i := range found {
+		apps[i] = App(found[i])
+	}
+	return apps, err
 }
 
 // AppsMatching returns the apps whose IDs contain a text.
@@ -130,8 +157,8 @@ func (c Client) AppVersion(ctx context.Context, id, version string) (definition 
 }
 
 // Tasks returns the instances of all apps.
-func (c Client) Tasks(ctx context.Context) ([]Task, error) {
-	var found struct{ Tasks []Task }
+func (c Client) Tasks(ctx context.Context) ([]*pb.Task, error) {
+	var found struct{ Tasks []*pb.Task }
 	err := c.Get(ctx, "/v2/tasks", &found)
 	return found.Tasks, err
 }
@@ -141,15 +168,17 @@ func (c Client) WipeTask(ctx context.Context, id, task string) error {
 	return c.Call(ctx, http.MethodDelete, builtin.AppPath(id, "/tasks/"+url.PathEscape(task)+"?wipe=true"), nil, nil)
 }
 
-// Pod is the state of a pod.
+// Pod is the state of a pod. The gateway derives it from the records of its instances, so no message has this form.
 type Pod struct {
 	ID        string
-	Spec      struct{ Scaling struct{ Instances int } }
+	Spec      *pb.Pod
 	Instances []struct {
 		Status, AgentHostname string
 		LocalVolumes          []*pb.LocalVolume
 	}
-	Diagnosis Diagnosis // with EmbedDiagnosis
+	TerminationHistory []struct{ Message string }
+	Rollout            *pb.Rollout   // with EmbedRollout
+	Diagnosis          *pb.Diagnosis // with EmbedDiagnosis
 }
 
 // Pods returns the states of all pods.

@@ -5,6 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // Output for scripts and changed definitions keep the fields that App doesn't know.
@@ -14,11 +20,33 @@ func TestAppKeepsUnknownFields(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &app); err != nil {
 		t.Fatal(err)
 	}
-	if app.ID != "/web" || app.Container.Docker.Image != "nginx" || app.UnreachableHost() == "" {
+	if app.GetId() != "/web" || app.GetContainer().GetDocker().GetImage() != "nginx" || app.UnreachableHost() == "" {
 		t.Errorf("decoded %+v", app)
 	}
 	if encoded, err := json.Marshal(app); err != nil || string(encoded) != text || app.Fields()["later"] == nil {
 		t.Errorf("got %s, %v, and the fields %v", encoded, err, app.Fields())
+	}
+}
+
+// The API has other names or forms for some fields of AppStatus. The original Marathon also sends null and fields of its own.
+func TestAppIsStatus(t *testing.T) {
+	const text = `{"id": "/web", "instances": 2, "cmd": null, "ipAddress": null, "storeUrls": [], "unreachableStrategy": "disabled",
+		"tasksStaged": 1, "tasksRunning": 2, "tasksHealthy": 3, "tasksUnhealthy": 4, "tasksFinished": 5, "deployments": [{"id": "d"}],
+		"images": [], "lastTaskFailure": {"taskId": "t"}, "tasks": [{"slaveId": "a"}], "rollout": {"phase": "FAILED"}, "taskStats": {}}`
+	want := &pb.AppStatus{
+		App:    &pb.App{Id: new("/web"), Instances: new(int32(2)), UnreachableStrategy: structpb.NewStringValue("disabled")},
+		Staged: 1, Running: 2, Healthy: 3, Unhealthy: 4, Finished: 5, Deployments: []string{"d"}, Images: &pb.Images{},
+		LastFailure: &pb.TaskFailure{TaskId: new("t")}, Tasks: []*pb.Task{{SlaveId: new("a")}},
+		Rollout: &pb.Rollout{Phase: pb.RolloutRecord_FAILED},
+	}
+	var app App
+	if err := json.Unmarshal([]byte(text), &app); err != nil || !proto.Equal(app.AppStatus, want) {
+		t.Errorf("got %v, %v", app.AppStatus, err)
+	}
+	var listed summary
+	want.App.UnreachableStrategy = nil
+	if err := json.Unmarshal([]byte(text), &listed); err != nil || !proto.Equal(listed.AppStatus, want) || string(listed.text) != text {
+		t.Errorf("got the summary %v, %v", listed.AppStatus, err)
 	}
 }
 
@@ -27,6 +55,7 @@ func TestSpecOfSkipsInvalidFields(t *testing.T) {
 	for text, want := range map[string][]string{
 		`{"a": 1, "constraints": "none", "container": {"docker": {"forcePullImage": "yes", "image": "nginx"}}}`: {"nginx"},
 		`{"constraints": [{}], "containers": [{"image": {"id": "a"}}, {"image": {"id": "b@sha256:0"}}, {}]}`:    {"a"},
+		`{"container": {"volumes": [null], "portMappings": [null]}, "containers": [null]}`:                      nil,
 		`{"container": []}`: nil,
 		`null`:              nil,
 	} {
@@ -34,7 +63,7 @@ func TestSpecOfSkipsInvalidFields(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &definition); err != nil {
 			t.Fatal(err)
 		}
-		if got := SpecOf(definition).Tags(); !slices.Equal(got, want) {
+		if got := Tags(SpecOf(definition)); !slices.Equal(got, want) {
 			t.Errorf("%s has the tags %q, want %q", text, got, want)
 		}
 	}
@@ -56,8 +85,8 @@ func BenchmarkList(b *testing.B) {
 		"tasksHealthy":2,"tasksRunning":2,"tasksStaged":0,"tasksUnhealthy":0}`
 	list := []byte("[" + strings.Repeat(app+",", 4999) + app + "]")
 	for b.Loop() {
-		var apps []App
-		if err := json.Unmarshal(list, &apps); err != nil {
+		var apps []summary
+		if err := builtin.Decode(list, &apps); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -4,8 +4,8 @@
 //	client := marathonapi.Define(set)
 //	app, err := client.App(ctx, "/shop/web", marathonapi.EmbedRollout)
 //
-// A method of Client sends a request and decodes its response. It doesn't wait for a state, and prints nothing. Package builtin has
-// the transport and the errors.
+// A method of Client sends a request, and decodes its response into the messages with which Marathon has answered its gateway.
+// It doesn't wait for a state, and prints nothing. Package builtin has the transport and the errors.
 package marathonapi
 
 import (

@@ -77,8 +77,8 @@ func ByAgent(ctx context.Context, m apps.Marathons, leader cli.Endpoint) (map[st
 	tasks, err := marathon.Tasks(ctx)
 	for _, task := range tasks {
 		for _, v := range task.LocalVolumes {
-			own := Hosted{Name: v.GetContainerPath() + " of " + task.AppID, PersistenceID: v.GetPersistenceId()}
-			volumes[task.SlaveID] = append(volumes[task.SlaveID], own)
+			own := Hosted{Name: v.GetContainerPath() + " of " + task.GetAppId(), PersistenceID: v.GetPersistenceId()}
+			volumes[task.GetSlaveId()] = append(volumes[task.GetSlaveId()], own)
 		}
 	}
 	return volumes, err

@@ -150,7 +150,7 @@ func newAppListCommand() *cobra.Command {
 	group := command.Flags().String("group", "", "list only the apps of this group")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			found, err := way.Apps(ctx, marathonapi.EmbedLastFailure, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
+			found, err := way.Summaries(ctx, marathonapi.EmbedLastFailure, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -165,14 +165,15 @@ func newAppListCommand() *cobra.Command {
 				for _, app := range found {
 					healthy := "-"
 					if len(app.HealthChecks) > 0 {
-						healthy = strconv.Itoa(app.TasksHealthy)
+						healthy = fmt.Sprint(app.Healthy)
 					}
-					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.ID), app.TasksRunning, app.Instances, healthy, cmp.Or(app.Status(), "-"))
+					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.GetId()), app.Running, app.GetInstances(), healthy,
+						cmp.Or(app.Status(), "-"))
 				}
 				return table.Flush()
 			}}
 			for _, app := range found {
-				listed.Names = append(listed.Names, app.ID)
+				listed.Names = append(listed.Names, app.GetId())
 			}
 			return listed, nil
 		})
@@ -224,13 +225,13 @@ func newAppCancelCommand() *cobra.Command {
 			return err
 		}
 		if len(app.Deployments) == 0 {
-			return cli.NotFound(fmt.Errorf("no deployment of %s in progress", app.ID))
+			return cli.NotFound(fmt.Errorf("no deployment of %s in progress", app.GetId()))
 		}
 		if *yes {
-			way.Consent.AcceptDeletion(app.ID)
+			way.Consent.AcceptDeletion(app.GetId())
 		}
 		defer apps.ReportOpened(command.Context(), way.API, command.ErrOrStderr(), app)
-		return changeApp(command, way, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0].ID), nil)
+		return changeApp(command, way, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0]), nil)
 	}
 	return command
 }

@@ -135,7 +135,7 @@ func (d *blueGreen) group(ctx context.Context, name string) ([]bluegreen.App, er
 func (d *blueGreen) begin(ctx context.Context, app *colouredApp, there []bluegreen.App) error {
 	if len(there) == 0 {
 		if plain, err := d.App(ctx, app.id()); err == nil {
-			return fmt.Errorf("%s runs without the label %s, which the load balancer needs; add the label first", plain.ID, bluegreen.DeploymentGroup)
+			return fmt.Errorf("%s runs without the label %s, which the load balancer needs; add the label first", plain.GetId(), bluegreen.DeploymentGroup)
 		}
 		app.first()
 	} else {

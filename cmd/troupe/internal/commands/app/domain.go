@@ -145,8 +145,8 @@ func undeclaredPorts(a marathonapi.App) (numbers []int) {
 		address, _, _ := strings.Cut(item, "/")
 		_, port, _ := strings.Cut(address, ":")
 		number, err := strconv.Atoi(port)
-		isDeclared := func(m marathonapi.PortMapping) bool { return m.ContainerPort == number }
-		if mappings := a.Container.PortMappings; err == nil && len(mappings) > 0 && !slices.ContainsFunc(mappings, isDeclared) {
+		isDeclared := func(m *pb.PortMapping) bool { return int(m.GetContainerPort()) == number }
+		if mappings := a.GetContainer().GetPortMappings(); err == nil && len(mappings) > 0 && !slices.ContainsFunc(mappings, isDeclared) {
 			numbers = append(numbers, number)
 		}
 	}

@@ -13,16 +13,17 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 // printRollout prints the verdict and the last abort of an app, and its runs, canaries and leaving instances.
 func printRollout(out io.Writer, a apps.ShownApp) {
-	if abort := a.Rollout.Abort; abort != nil {
+	if abort := a.Rollout.GetAbort(); abort != nil {
 		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.GetTimestamp(), cli.Printable(text.FirstLine(abort.GetReason())))
 	}
-	for _, release := range a.Rollout.Releases {
+	for _, release := range a.Rollout.GetReleases() {
 		if release.TaskId != "" {
 			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskId), cli.Printable(target.Host(release.Host)))
 		}
@@ -31,11 +32,11 @@ func printRollout(out io.Writer, a apps.ShownApp) {
 		fmt.Fprintln(out, cli.Printable(line))
 	}
 	for _, task := range a.Tasks {
-		if task.Canary {
-			fmt.Fprintf(out, "canary: %s on %s\n", cli.Printable(task.ID), cli.Printable(target.Host(task.Host)))
+		if task.GetCanary() {
+			fmt.Fprintf(out, "canary: %s on %s\n", cli.Printable(task.GetId()), cli.Printable(target.Host(task.GetHost())))
 		}
-		if task.Leaving {
-			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.ID), cli.Printable(target.Host(task.Host)))
+		if task.GetLeaving() {
+			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.GetId()), cli.Printable(target.Host(task.GetHost())))
 		}
 	}
 	for _, one := range a.Diagnosis.GetReasons() {
@@ -78,12 +79,12 @@ also promotes the canaries of other apps in the same step of the deployment. To 
 		switch {
 		case err != nil:
 			return err
-		case len(app.Rollout.Canaries) == 0:
-			return cli.ForScripts(cli.Refused(fmt.Errorf("%s has no canaries to promote (%s)", app.ID, app.StatusAndCount())))
-		case slices.ContainsFunc(app.Rollout.Canaries, marathonapi.Canaries.AreIncomplete) && !*way.Force:
-			return cli.ForScripts(cli.Refused(fmt.Errorf("%s: not all canaries are ready (%s); wait, or use --force", app.ID, app.StatusAndCount())))
+		case len(app.Rollout.GetCanaries()) == 0:
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s has no canaries to promote (%s)", app.GetId(), app.StatusAndCount())))
+		case slices.ContainsFunc(app.Rollout.GetCanaries(), (*pb.CanaryStatus).IsIncomplete) && !*way.Force:
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s: not all canaries are ready (%s); wait, or use --force", app.GetId(), app.StatusAndCount())))
 		}
-		return rollOut(command, way, app.ID, requestFor("promote", app.ID, false))
+		return rollOut(command, way, app.GetId(), requestFor("promote", app.GetId(), false))
 	}
 	return command
 }

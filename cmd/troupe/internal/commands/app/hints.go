@@ -29,7 +29,8 @@ func warnOfDefaults(command *cobra.Command, f apps.Rollouts, id string, change a
 	}
 	if next := marathonapi.SpecOf(change.After); command.Flags().Changed("domain") && servesAssignedPort(next) {
 		agents := preflight.ListAgents(ctx, f.Service)
-		declared, _ := agents.ImageVolumes(ctx, next.Container.Docker.Image, appid.Parent(id), nil) // The launch reports errors.
+		// The launch reports errors.
+		declared, _ := agents.ImageVolumes(ctx, next.GetContainer().GetDocker().GetImage(), appid.Parent(id), nil)
 		if len(declared.Ports) > 0 {
 			warnings = append(warnings, fmt.Sprintf("the image exposes port %d, but requests for the domain go to the port in the variable PORT0; "+
 				"unless the program listens there, add --port=%[1]d", declared.Ports[0]))
@@ -55,9 +56,9 @@ func adviceForCPUs(id string, cpus float64) string {
 }
 
 // servesAssignedPort reports whether a domain of an app with an image leads to a port that Marathon chooses.
-func servesAssignedPort(app marathonapi.Spec) bool {
-	mappings := app.Container.PortMappings
-	return app.Container.Docker.Image != "" && len(mappings) > 0 && mappings[0].ContainerPort == 0 &&
+func servesAssignedPort(app *pb.App) bool {
+	mappings := app.GetContainer().GetPortMappings()
+	return app.GetContainer().GetDocker().GetImage() != "" && len(mappings) > 0 && mappings[0].GetContainerPort() == 0 &&
 		slices.ContainsFunc(cli.SplitList(app.Labels[pb.DomainLabel]), func(domain string) bool {
 			address, _, _ := strings.Cut(domain, "/")
 			return !strings.Contains(address, ":")

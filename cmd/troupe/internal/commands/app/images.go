@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
-	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
@@ -36,11 +35,11 @@ type pulledApp struct {
 func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGroup bool) (all []pulledApp, err error) {
 	read := func(id string) (pulledApp, error) {
 		app, err := client.App(ctx, id, marathonapi.EmbedImages, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis)
-		one := pulledApp{Definition: apps.Definition{ID: app.ID}, shown: app, images: app.Images, requested: isGroup}
+		one := pulledApp{Definition: apps.Definition{ID: app.GetId()}, shown: app, images: app.Images.GetNames(), requested: isGroup}
 		if err != nil {
 			return one, err
 		}
-		fails := app.Rollout.Failures > 0 && app.Rollout.Ready == 0 && app.TasksFinished < app.Instances
+		fails := app.Rollout.GetFailures() > 0 && app.Rollout.GetReady() == 0 && app.Finished < app.GetInstances()
 		one.incomplete = len(app.Deployments) > 0 || app.Reason(appstate.Interrupted) != nil || fails
 		one.Fields = app.Fields()
 		return one, nil
@@ -55,10 +54,10 @@ func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGro
 	}
 	members, err := readMembers(ctx, client, group, true)
 	for _, member := range members {
-		if isInactiveTool(member) || !isGroup && (member.ID == id || appid.Parent(member.ID) != group) {
+		if isInactiveTool(member) || !isGroup && (member.GetId() == id || appid.Parent(member.GetId()) != group) {
 			continue
 		}
-		one, err := read(member.ID)
+		one, err := read(member.GetId())
 		if err != nil {
 			return nil, err
 		}
@@ -147,26 +146,28 @@ func neededBy(app marathonapi.App, all []pulledApp) []marathonapi.App {
 		sorted = append(sorted, other.shown)
 	}
 	sorted = dependenciesFirst(sorted)
-	return sorted[:1+slices.IndexFunc(sorted, func(other marathonapi.App) bool { return other.ID == app.ID })]
+	return sorted[:1+slices.IndexFunc(sorted, func(other marathonapi.App) bool { return other.GetId() == app.GetId() })]
 }
+
+func isStoppedService(app marathonapi.App) bool { return app.IsComposeService() && app.IsStopped() }
 
 // instancesToStart returns the last numbers of instances, by ID, of the requested services that are stopped, and of their stopped dependencies.
 func instancesToStart(ctx context.Context, client marathonapi.Client, all []pulledApp, isGroup bool) (map[string]int, error) {
 	instances := map[string]int{}
 	for _, app := range all {
-		if !app.requested || !app.shown.IsStoppedService() || app.shown.IsReleaseStep() || isGroup && app.shown.HasNoReplicas() {
+		if !app.requested || !isStoppedService(app.shown) || isGroup && app.shown.HasNoReplicas() {
 			continue
 		}
 		for _, needed := range neededBy(app.shown, all) {
-			if instances[needed.ID] > 0 || !needed.IsStoppedService() || needed.HasNoReplicas() && needed.ID != app.ID {
+			if instances[needed.GetId()] > 0 || !isStoppedService(needed) || needed.HasNoReplicas() && needed.GetId() != app.ID {
 				continue
 			}
-			found, err := apps.ReadVersions(ctx, client, needed.ID)
+			found, err := apps.ReadVersions(ctx, client, needed.GetId())
 			if err != nil {
 				return nil, err
 			}
 			if last := found.History.LastInstances(); last > 0 {
-				instances[needed.ID] = int(last)
+				instances[needed.GetId()] = int(last)
 			}
 		}
 	}
@@ -180,9 +181,9 @@ func checkStoppedForRelease(all []pulledApp, app marathonapi.App, started map[st
 			continue
 		}
 		for _, needed := range neededBy(step, all) {
-			if needed.ID != step.ID && needed.IsStoppedService() && !needed.IsReleaseStep() && !needed.HasNoReplicas() && started[needed.ID] == 0 {
+			if needed.GetId() != step.GetId() && isStoppedService(needed) && !needed.HasNoReplicas() && started[needed.GetId()] == 0 {
 				return cli.ForScripts(cli.Refused(fmt.Errorf("the change runs %s, which depends on a stopped service; first run `troupe app start %s`",
-					cli.Printable(step.ID), cli.Printable(needed.ID))))
+					cli.Printable(step.GetId()), cli.Printable(needed.GetId()))))
 			}
 		}
 	}
@@ -204,12 +205,12 @@ func dependenciesFirst(all []marathonapi.App) (sorted []marathonapi.App) {
 	seen := map[string]bool{}
 	var add func(app marathonapi.App)
 	add = func(app marathonapi.App) {
-		if seen[app.ID] {
+		if seen[app.GetId()] {
 			return
 		}
-		seen[app.ID] = true
+		seen[app.GetId()] = true
 		for _, other := range all {
-			if slices.ContainsFunc(app.Dependencies, func(id string) bool { return apps.Within(other.ID, id) }) {
+			if slices.ContainsFunc(app.Dependencies, func(id string) bool { return apps.Within(other.GetId(), id) }) {
 				add(other)
 			}
 		}
@@ -223,6 +224,5 @@ func dependenciesFirst(all []marathonapi.App) (sorted []marathonapi.App) {
 
 // isInactiveTool reports whether an app is a finished service of Compose, and COMPOSE_PROFILES has none of its profiles.
 func isInactiveTool(a marathonapi.App) bool {
-	status := &pb.AppStatus{App: &pb.App{Labels: a.Labels, Instances: new(int32(a.Instances))}, Finished: int32(a.TasksFinished)}
-	return operation.IsInactiveTool(status, activeProfiles())
+	return operation.IsInactiveTool(a.AppStatus, activeProfiles())
 }

@@ -83,8 +83,8 @@ func startWithUnknownImage(command *cobra.Command, marathon apps.Marathon, id st
 
 // refreshedImages returns the image, as NAME@DIGEST, that a restart gives an app with a writable mount, if it has a RefreshedTag.
 func refreshedImages(ctx context.Context, p apps.Marathon, app marathonapi.App) (images []string) {
-	if tag := apps.RefreshedTag(app.Spec); tag != "" && !apps.FollowsPushes(tag, "") && app.HasWritableMount() {
-		one := apps.Definition{ID: app.ID, Fields: app.Fields()}
+	if tag := apps.RefreshedTag(app.App); tag != "" && !apps.FollowsPushes(tag, "") && marathonapi.HasWritableMount(app.App) {
+		one := apps.Definition{ID: app.GetId(), Fields: app.Fields()}
 		// The launch reports errors.
 		images, _ = apps.Declared{Rollouts: p.Awaiting()}.CurrentImages(ctx, preflight.ListAgents(ctx, p.Service), one)
 	}

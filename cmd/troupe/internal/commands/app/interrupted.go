@@ -55,13 +55,14 @@ func watchReversals(command *cobra.Command, p apps.Marathon, id string) (warn fu
 	}
 	return func() {
 		for _, before := range others {
-			app, err := p.App(ctx, before.ID)
-			if cli.IsNotFound(err) || err == nil && app.VersionInfo.LastConfigChangeAt < before.VersionInfo.LastConfigChangeAt { // Versions are times.
+			app, err := p.App(ctx, before.GetId())
+			isOlder := app.VersionInfo.GetLastConfigChangeAt() < before.VersionInfo.GetLastConfigChangeAt() // Versions are times.
+			if cli.IsNotFound(err) || err == nil && isOlder {
 				effect := "its change was undone"
 				if before.Release != nil {
 					effect += ", and its release may have done part of its work"
 				}
-				fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. To repeat the change, apply its file again.\n", cli.Printable(before.ID), effect)
+				fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. To repeat the change, apply its file again.\n", cli.Printable(before.GetId()), effect)
 			}
 		}
 	}

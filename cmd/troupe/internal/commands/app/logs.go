@@ -102,12 +102,12 @@ func (l instanceLogs) find(ctx context.Context) (apps []marathonapi.App, sources
 	for _, app := range apps {
 		first := len(sources)
 		for _, task := range app.Tasks {
-			if task.State == "TASK_RUNNING" || task.State == "TASK_KILLING" {
-				sources = append(sources, logSource{app: app.ID, task: task.ID, label: l.labelOf(app, task.ID)})
+			if task.GetState() == "TASK_RUNNING" || task.GetState() == "TASK_KILLING" {
+				sources = append(sources, logSource{app: app.GetId(), task: task.GetId(), label: l.labelOf(app, task.GetId())})
 			}
 		}
-		if last := app.LastTaskFailure; len(sources)-first < app.Instances && last.GetTaskId() != "" {
-			sources = append(sources, logSource{app.ID, last.GetTaskId(), l.labelOf(app, last.GetTaskId()), last.GetMessage()})
+		if last := app.LastFailure; len(sources)-first < int(app.GetInstances()) && last.GetTaskId() != "" {
+			sources = append(sources, logSource{app.GetId(), last.GetTaskId(), l.labelOf(app, last.GetTaskId()), last.GetMessage()})
 		}
 	}
 	return apps, sources, nil
@@ -119,10 +119,10 @@ func isTaskOf(task, app string) bool {
 
 func (l instanceLogs) labelOf(app marathonapi.App, task string) string {
 	switch {
-	case app.Instances > 1:
+	case app.GetInstances() > 1:
 		return task + " | "
 	case l.isGroup:
-		return app.ID + " | "
+		return app.GetId() + " | "
 	}
 	return ""
 }
@@ -138,16 +138,16 @@ func (l instanceLogs) print(ctx context.Context) error {
 	var absent error // the hosts that may have the output of an app that waits
 	printed := len(sources) > 0
 	for _, app := range found {
-		if len(app.Tasks) == 0 && (app.Instances == 0 || app.LastTaskFailure.GetTaskId() == "") {
-			exist, err := l.options.PrintLast(ctx, l.leader, app.ID, l.isGroup, l.logs.Print)
-			if printed = printed || exist; exist || app.Instances == 0 {
+		if len(app.Tasks) == 0 && (app.GetInstances() == 0 || app.LastFailure.GetTaskId() == "") {
+			exist, err := l.options.PrintLast(ctx, l.leader, app.GetId(), l.isGroup, l.logs.Print)
+			if printed = printed || exist; exist || app.GetInstances() == 0 {
 				unread = errors.Join(unread, err)
 			} else {
 				absent = err
 			}
 		}
 		for _, source := range sources {
-			if source.app != app.ID {
+			if source.app != app.GetId() {
 				continue
 			}
 			err := l.logs.Print(ctx, l.leader, "", source.task, source.label)
@@ -161,14 +161,14 @@ func (l instanceLogs) print(ctx context.Context) error {
 		return unread
 	}
 	for _, app := range found {
-		if app.Instances == 0 {
-			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
+		if app.GetInstances() == 0 {
+			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.GetId()))
 			continue
 		}
-		if current, failure := l.way.App(ctx, app.ID, marathonapi.EmbedDiagnosis); failure == nil {
+		if current, failure := l.way.App(ctx, app.GetId(), marathonapi.EmbedDiagnosis); failure == nil {
 			app = current
 		}
-		err = errors.Join(err, fmt.Errorf("no connected host has output of %s (%s); see `troupe why %[1]s`", app.ID, app.StatusAndCount()))
+		err = errors.Join(err, fmt.Errorf("no connected host has output of %s (%s); see `troupe why %[1]s`", app.GetId(), app.StatusAndCount()))
 	}
 	return cli.NotFound(errors.Join(err, absent))
 }

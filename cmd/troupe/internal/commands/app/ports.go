@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -38,7 +38,7 @@ func (f appFlags) keepPrivate(ctx context.Context, app map[string]any, marathon 
 	if err != nil && !cli.IsNotFound(err) {
 		return err
 	}
-	if err != nil || slices.ContainsFunc(existing.Container.PortMappings, func(m marathonapi.PortMapping) bool { return m.Private }) {
+	if err != nil || slices.ContainsFunc(existing.GetContainer().GetPortMappings(), (*pb.PortMapping).GetPrivate) {
 		portMappings(app)[0][privateField] = true
 	}
 	return nil
@@ -58,7 +58,7 @@ func reportPorts(command *cobra.Command, f apps.Rollouts, id string) {
 	addresses := map[string][]string{} // by sentence
 	for _, task := range app.Tasks {
 		for _, number := range task.Ports {
-			port := all.Find(task.ID, number)
+			port := all.Find(task.GetId(), number)
 			sentence := apps.ClientsOf[port.Access].Long
 			if sentence == "" {
 				continue
@@ -69,7 +69,7 @@ func reportPorts(command *cobra.Command, f apps.Rollouts, id string) {
 			if addresses[sentence] == nil {
 				sentences = append(sentences, sentence)
 			}
-			addresses[sentence] = append(addresses[sentence], fmt.Sprint(task.Host, ":", number))
+			addresses[sentence] = append(addresses[sentence], fmt.Sprint(task.GetHost(), ":", number))
 		}
 	}
 	const listed = 3

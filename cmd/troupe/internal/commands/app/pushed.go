@@ -22,12 +22,13 @@ import (
 // If tags are given, the app's tag must be among them.
 func newPush(ctx context.Context, client marathonapi.Client, id string, tags ...string) (string, error) {
 	app, _ := client.App(ctx, id, marathonapi.EmbedImages) // The following change reports errors.
-	tag := app.Container.Docker.Image
-	if len(app.Images) == 0 || !apps.FollowsPushes(tag, app.Labels[pb.PullPolicyLabel]) || tags != nil && !slices.Contains(tags, tag) {
+	tag := app.GetContainer().GetDocker().GetImage()
+	known := app.Images.GetNames()
+	if len(known) == 0 || !apps.FollowsPushes(tag, app.Labels[pb.PullPolicyLabel]) || tags != nil && !slices.Contains(tags, tag) {
 		return "", nil
 	}
-	image, err := apps.CurrentImage(ctx, client, preflight.ListAgents(ctx, client.Service), app.ID, tag, nil)
-	if slices.Contains(app.Images, image) {
+	image, err := apps.CurrentImage(ctx, client, preflight.ListAgents(ctx, client.Service), app.GetId(), tag, nil)
+	if slices.Contains(known, image) {
 		return "", nil
 	}
 	return image, err
@@ -81,7 +82,7 @@ func rollOutFlags(command *cobra.Command, f apps.Rollouts, given appFlags, kind,
 
 // adviceForBuilt tells how an app that names a pushed image by its digest gets a new one. It is empty for other apps.
 func adviceForBuilt(ctx context.Context, client marathonapi.Client, app apps.Definition) string {
-	image := app.Spec().Container.Docker.Image
+	image := app.Spec().GetContainer().GetDocker().GetImage()
 	tag, own, hasDigest := strings.Cut(image, "@")
 	if !hasDigest || !images.IsPushed(image) {
 		return ""
@@ -94,7 +95,7 @@ func adviceForBuilt(ctx context.Context, client marathonapi.Client, app apps.Def
 
 // mentionPrune returns a possible reason why an app lacks a version, as the end of an error.
 func mentionPrune(ctx context.Context, client marathonapi.Client, id string) string {
-	if app, err := client.App(ctx, id); err != nil || !images.IsPushed(app.Container.Docker.Image) {
+	if app, err := client.App(ctx, id); err != nil || !images.IsPushed(app.GetContainer().GetDocker().GetImage()) {
 		return ""
 	}
 	return "; if `troupe image prune` has removed the version with its image, build or push the earlier code again"

@@ -42,14 +42,14 @@ after a failed order. Authorities limit the number of certificates for a domain;
 			return cli.ForScripts(err)
 		}
 		var domain string
-		if appid.Absolute(args[0]) != app.ID {
+		if appid.Absolute(args[0]) != app.GetId() {
 			domain = args[0]
 		}
-		former, err := way.RenewCertificates(ctx, app.ID, domain)
+		former, err := way.RenewCertificates(ctx, app.GetId(), domain)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		current, err := awaitRenewals(ctx, way.API, app.ID, former, *timeout)
+		current, err := awaitRenewals(ctx, way.API, app.GetId(), former, *timeout)
 		if err != nil {
 			return cli.ForScripts(err)
 		}

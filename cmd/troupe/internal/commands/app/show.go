@@ -31,25 +31,25 @@ func newAppShowCommand() *cobra.Command {
 			if err != nil {
 				return cli.Listed{}, err
 			}
-			app := apps.ShownApp{App: found, OneOffs: oneOffs(ctx, way.API, found.ID), Ports: apps.PortsOf(ctx, way.API, found)}
+			app := apps.ShownApp{App: found, OneOffs: oneOffs(ctx, way.API, found.GetId()), Ports: apps.PortsOf(ctx, way.API, found)}
 			app.Volumes, err = apps.NamedVolumes(ctx, way.API, found)
 			table := func(out io.Writer) error { return printApp(out, app) }
-			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: table}, err
+			return cli.Listed{Objects: app, Names: []string{app.GetId()}, Table: table}, err
 		})
 	}
 	return command
 }
 
 func printApp(out io.Writer, a apps.ShownApp) error {
-	title := fmt.Sprintf("%s: %d of %d instances running, %s", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.Status())
+	title := fmt.Sprintf("%s: %d of %d instances running, %s", cli.Printable(a.GetId()), a.Running, a.GetInstances(), a.Status())
 	fmt.Fprintln(out, strings.TrimSuffix(title, ", "))
-	for _, image := range a.Images {
+	for _, image := range a.Images.GetNames() {
 		fmt.Fprintln(out, "image", cli.Printable(image))
 	}
 	printNames(out, a.Names)
 	printScaling(out, a.Scaling)
 	printDomains(out, a.Domains...)
-	if failure := a.LastTaskFailure; failure.GetState() == "TASK_FINISHED" && a.TasksFinished > 0 {
+	if failure := a.LastFailure; failure.GetState() == "TASK_FINISHED" && a.Finished > 0 {
 		fmt.Fprintf(out, "finished at %s on %s\n", failure.GetTimestamp(), cli.Printable(target.Host(failure.GetHost())))
 	} else if failure.GetState() != "" {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.GetTimestamp(), cli.Printable(target.Host(failure.GetHost())),
@@ -70,8 +70,8 @@ func printApp(out io.Writer, a apps.ShownApp) error {
 	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")
 	for _, task := range a.Tasks {
 		ports := strings.Trim(fmt.Sprint(task.Ports), "[]")
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version,
-			a.Ports.Column(task.ID, task.Ports))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.GetId()), task.GetState(), cli.Printable(task.GetHost()), ports, task.GetVersion(),
+			a.Ports.Column(task.GetId(), task.Ports))
 	}
 	return table.Flush()
 }
@@ -80,7 +80,7 @@ func printApp(out io.Writer, a apps.ShownApp) error {
 func printHosts(out io.Writer, a apps.ShownApp) {
 	var hosts []string
 	for _, task := range a.Tasks {
-		if named := target.Host(task.Host); named != task.Host {
+		if named := target.Host(task.GetHost()); named != task.GetHost() {
 			hosts = append(hosts, named)
 		}
 	}

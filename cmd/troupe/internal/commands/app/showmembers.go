@@ -10,63 +10,63 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // printMembers prints a row for each member of an app, also for one without a task.
 func printMembers(out io.Writer, a apps.ShownApp) error {
-	if a.Members == 0 {
+	if a.GetMembers() == 0 {
 		return nil
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\nMEMBER\tROLE\tHEALTH\tVERSION\tHOST")
-	for n := range int32(a.Members) {
-		name := appid.Member(path.Base(a.ID), n)
+	for n := range a.GetMembers() {
+		name := appid.Member(path.Base(a.GetId()), n)
 		task := taskOfMember(a, name)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(name), memberRole(task), memberHealth(a, task), cmp.Or(task.Version, "-"),
-			cli.Printable(cmp.Or(task.Host, "-")))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(name), memberRole(task), memberHealth(a, task), cmp.Or(task.GetVersion(), "-"),
+			cli.Printable(cmp.Or(task.GetHost(), "-")))
 	}
 	fmt.Fprintln(table)
 	return table.Flush()
 }
 
-// taskOfMember returns the task of a member. Without one, the result has only the host of the member's volumes.
-func taskOfMember(a apps.ShownApp, name string) (found marathonapi.Task) {
+// taskOfMember returns the task of a member. Without one, the result has only the host of the member's volumes, or is nil.
+func taskOfMember(a apps.ShownApp, name string) (found *pb.Task) {
 	for _, v := range a.Volumes {
 		if v.MemberName == name && v.IsCurrent() {
-			found.Host = v.Host
+			found = &pb.Task{Host: &v.Host}
 		}
 	}
 	for _, task := range a.Tasks {
-		if task.MemberName == name {
+		if task.GetMemberName() == name {
 			found = task
 		}
 	}
 	return found
 }
 
-func memberRole(task marathonapi.Task) string {
+func memberRole(task *pb.Task) string {
 	switch {
-	case task.IsPrimary():
+	case task.GetPrimary():
 		return "primary"
-	case task.Primary != nil && task.State == "TASK_RUNNING":
+	case task.GetState() == "TASK_RUNNING" && task.Primary != nil:
 		return "standby"
 	}
 	return "-"
 }
 
-func memberHealth(a apps.ShownApp, task marathonapi.Task) string {
+func memberHealth(a apps.ShownApp, task *pb.Task) string {
 	switch {
-	case task.ID == "" && a.Instances == 0:
+	case task.GetId() == "" && a.GetInstances() == 0:
 		return "stopped"
-	case task.ID == "":
+	case task.GetId() == "":
 		return "down"
-	case task.State != "TASK_RUNNING":
-		return strings.ToLower(strings.TrimPrefix(task.State, "TASK_"))
+	case task.GetState() != "TASK_RUNNING":
+		return strings.ToLower(strings.TrimPrefix(task.GetState(), "TASK_"))
 	}
 	for _, result := range task.HealthCheckResults {
-		if !result.Alive {
+		if !result.GetAlive() {
 			return "unhealthy"
 		}
 	}

@@ -44,10 +44,10 @@ func readMembers(ctx context.Context, client marathonapi.Client, id string, isGr
 func inGroup(all []marathonapi.App, group string) ([]marathonapi.App, error) {
 	group = appid.Absolute(group)
 	advice, converted := "`troupe app list` lists all apps", strings.ReplaceAll(strings.ToLower(group), "_", "-") // as for a Compose project
-	if slices.ContainsFunc(all, func(app marathonapi.App) bool { return appid.Inside(app.ID, converted) }) {
+	if slices.ContainsFunc(all, func(app marathonapi.App) bool { return appid.Inside(app.GetId(), converted) }) {
 		advice = "did you mean " + cli.Printable(converted) + "?"
 	}
-	all = slices.DeleteFunc(all, func(app marathonapi.App) bool { return !appid.Inside(app.ID, group) })
+	all = slices.DeleteFunc(all, func(app marathonapi.App) bool { return !appid.Inside(app.GetId(), group) })
 	if len(all) == 0 {
 		return nil, cli.NotFound(fmt.Errorf("no apps in the group %s; %s", cli.Printable(group), advice))
 	}
@@ -130,20 +130,21 @@ func addPushedImages(command *cobra.Command, p apps.Marathon, request *apps.Requ
 	ctx := command.Context()
 	var outdated []string
 	for _, app := range members {
-		if !images.IsPushed(app.Container.Docker.Image) || app.Instances == 0 || request.Group != "" && isInactiveTool(app) {
+		image := app.GetContainer().GetDocker().GetImage()
+		if !images.IsPushed(image) || app.GetInstances() == 0 || request.Group != "" && isInactiveTool(app) {
 			continue
 		}
-		if image, err := newPush(ctx, p.API, app.ID); err != nil {
+		if image, err := newPush(ctx, p.API, app.GetId()); err != nil {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the app keeps its image: %v\n", err)
 		} else if image != "" {
-			noteNewPush(command, app.ID, image)
-			outdated = append(outdated, app.ID)
+			noteNewPush(command, app.GetId(), image)
+			outdated = append(outdated, app.GetId())
 		}
 	}
 	if outdated == nil {
 		return nil
 	}
-	all, err := pulledApps(ctx, p.API, cmp.Or(request.Group, members[0].ID), request.Group != "")
+	all, err := pulledApps(ctx, p.API, cmp.Or(request.Group, members[0].GetId()), request.Group != "")
 	if err != nil {
 		return err
 	}
@@ -184,7 +185,7 @@ func followLaunch(command *cobra.Command, p apps.Marathon, c *apps.Change, kind 
 	for _, part := range c.Op.Parts {
 		if t := part.Targets[0]; t.Change == nil && t.Goal == pb.Target_DEPLOYED { // It wasn't stopped, but didn't run.
 			app, err := p.App(command.Context(), t.Id, marathonapi.EmbedRollout)
-			hasNoTasks := app.Instances > 0 && app.TasksRunning+app.TasksFinished == 0
+			hasNoTasks := app.GetInstances() > 0 && app.Running+app.Finished == 0
 			if err == nil && hasNoTasks && !app.Rollout.IsAtGate() {
 				return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s has no running instance; to see the reason: troupe why %[1]s", cli.Printable(t.Id))))
 			}
@@ -196,11 +197,11 @@ func followLaunch(command *cobra.Command, p apps.Marathon, c *apps.Change, kind 
 // confirmRestart calls confirmEffects for an app, or for the apps of a group that have instances.
 func confirmRestart(command *cobra.Command, p apps.Marathon, members []marathonapi.App, isGroup bool) error {
 	for _, app := range members {
-		if isGroup && (app.Instances == 0 || isInactiveTool(app)) {
+		if isGroup && (app.GetInstances() == 0 || isInactiveTool(app)) {
 			continue
 		}
 		refreshed := refreshedImages(command.Context(), p, app)
-		if err := confirmEffects(command, apps.Rollouts{Marathon: p}, map[string]any{"id": app.ID}, refreshed...); err != nil {
+		if err := confirmEffects(command, apps.Rollouts{Marathon: p}, map[string]any{"id": app.GetId()}, refreshed...); err != nil {
 			return err
 		}
 	}
@@ -238,7 +239,7 @@ func followStop(command *cobra.Command, c *apps.Change, members []marathonapi.Ap
 		for _, d := range part.Aborts {
 			fmt.Fprintf(c.Out, "aborted the deployment of %s %s\n", cli.Printable(strings.Join(d.Apps, ", ")), abortedGates[d.Gate])
 		}
-		at := slices.IndexFunc(members, func(app marathonapi.App) bool { return apps.TargetOf(part, app.ID).GetBefore() != nil })
+		at := slices.IndexFunc(members, func(app marathonapi.App) bool { return apps.TargetOf(part, app.GetId()).GetBefore() != nil })
 		if at < 0 {
 			return nil
 		}
@@ -266,7 +267,7 @@ func reportStop(command *cobra.Command, c *apps.Change, t *pb.Target, before mar
 	if unreachable := cmp.Or(app.UnreachableHost(), abandonedHost(command.Context(), c.API, before)); unreachable != "" {
 		return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s may still run, because %s; it is killed when the host returns", id, cli.Printable(unreachable))))
 	}
-	if isGroup && before.Instances == 0 && !before.HasLiveTasks() {
+	if isGroup && before.GetInstances() == 0 && !slices.ContainsFunc(before.Tasks, (*pb.Task).IsLive) {
 		return nil
 	}
 	return reportState(command, c.Marathon, t.Id)
@@ -275,13 +276,13 @@ func reportStop(command *cobra.Command, c *apps.Change, t *pb.Target, before mar
 // abandonedHost is like App.UnreachableHost for an app that has been stopped since before was read. Marathon no longer lists the tasks that
 // it has given up, so their agents are looked up in the cluster.
 func abandonedHost(ctx context.Context, client marathonapi.Client, before marathonapi.App) string {
-	if !before.HasLiveTasks() {
+	if !slices.ContainsFunc(before.Tasks, (*pb.Task).IsLive) {
 		return before.UnreachableHost()
 	}
 	agents := preflight.ListAgents(ctx, client.Service)
 	for _, task := range before.Tasks {
-		if task.Version != "" && agents.Lacks(task.SlaveID) { // Without a version, only its volumes exist.
-			return "an instance is on the unreachable host " + target.Host(task.Host)
+		if task.GetVersion() != "" && agents.Lacks(task.GetSlaveId()) { // Without a version, only its volumes exist.
+			return "an instance is on the unreachable host " + target.Host(task.GetHost())
 		}
 	}
 	return ""

@@ -155,19 +155,19 @@ func rollBack(command *cobra.Command, f apps.Rollouts, id, version string, last 
 	}
 	app := c.Before[request.Apps[0]]
 	if len(app.Secrets) > 0 && app.Labels[pb.SecretsLabel] > version { // Both are times.
-		found, _ := apps.ReadRevisions(ctx, f.API, appid.Parent(app.ID), "") // It only decides about a note.
+		found, _ := apps.ReadRevisions(ctx, f.API, appid.Parent(app.GetId()), "") // It only decides about a note.
 		if r := apps.RevisionWithKey(found, app.Labels[pb.SecretsLabel]); r == nil || r.State == pb.Revision_COMMITTED {
 			fmt.Fprintf(c.Out, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
 		}
 	}
-	printIncluded(c, app.ID)
+	printIncluded(c, app.GetId())
 	all := []error{followAndReport(command, c)}
 	if all[0] == nil {
 		return reportDomains(command, f, id)
 	}
 	for _, name := range slices.Sorted(maps.Keys(app.Secrets)) {
 		if cli.StatusOf(all[0]) == cli.StatusNotRunning {
-			all = append(all, fmt.Errorf("this rollback keeps the value of the secret %s; if that is the cause: troupe secret rollback %[1]s", cli.Printable(app.Secrets[name].Source)))
+			all = append(all, fmt.Errorf("this rollback keeps the value of the secret %s; if that is the cause: troupe secret rollback %[1]s", cli.Printable(app.Secrets[name].GetSource())))
 		}
 	}
 	return errors.Join(all...)

@@ -8,8 +8,9 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
+
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/target"
@@ -50,11 +51,11 @@ func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 			for i, port := range task.Ports[:min(len(task.Ports), len(published))] {
 				host, _ := field(published[i], "hostIp").(string)
 				if host == "" {
-					host = publishedOn(ctx, task.Host, port)
+					host = publishedOn(ctx, task.GetHost(), int(port))
 				}
-				address := net.JoinHostPort(host, strconv.Itoa(port))
+				address := net.JoinHostPort(host, fmt.Sprint(port))
 				if field(published[i], "hostIp") != nil { // The address doesn't name the host.
-					address += " on " + target.Host(task.Host)
+					address += " on " + target.Host(task.GetHost())
 				}
 				fmt.Fprintf(out, "app %s: %s://%s\n", one.id, schemeOf(published[i]), cli.Printable(address))
 			}
@@ -117,7 +118,7 @@ func (p planner) warnOfUnservedPorts(ctx context.Context, out io.Writer) {
 func (p planner) noteMovablePorts(ctx context.Context, out io.Writer, changes []change) {
 	for _, c := range changes {
 		spec := marathonapi.SpecOf(c.definition.fields)
-		if len(spec.PublicPorts()) == 0 || spec.EveryAgent || hasHost(spec) {
+		if len(marathonapi.PublicPorts(spec)) == 0 || spec.GetEveryAgent() || hasHost(spec) {
 			continue
 		}
 		app, err := p.marathon.App(ctx, c.ID)
@@ -128,19 +129,19 @@ func (p planner) noteMovablePorts(ctx context.Context, out io.Writer, changes []
 		if agents.Hosts() < 2 {
 			continue
 		}
-		host := cli.Printable(agents.NameOf(app.Tasks[0].Host))
+		host := cli.Printable(agents.NameOf(app.Tasks[0].GetHost()))
 		constraint := fmt.Sprintf(`constraints: [["@hostname", "IS", %q]]`, host)
 		if p.project != nil {
 			constraint = fmt.Sprintf(`deploy: {placement: {constraints: ["node.hostname == %s"]}}`, host)
 		}
-		fmt.Fprintf(out, "note: port %d of %s changes its address if the app moves; to keep it on this host, add %s\n", spec.PublicPorts()[0], c.ID, constraint)
+		fmt.Fprintf(out, "note: port %d of %s changes its address if the app moves; to keep it on this host, add %s\n", marathonapi.PublicPorts(spec)[0], c.ID, constraint)
 	}
 }
 
 // hasHost reports whether a persistent volume or a constraint already ties an app to a host.
-func hasHost(spec marathonapi.Spec) bool {
-	return slices.ContainsFunc(spec.Container.Volumes, func(m marathonapi.Mount) bool { return m.Persistent != nil }) ||
-		slices.ContainsFunc(spec.Constraints, func(c []string) bool {
-			return len(c) > 1 && strings.TrimPrefix(c[0], "@") == "hostname" && slices.Contains([]string{"IS", "LIKE", "CLUSTER"}, c[1])
-		})
+func hasHost(spec *pb.App) bool {
+	return spec.IsStateful() || slices.ContainsFunc(spec.Constraints, func(constraint *structpb.ListValue) bool {
+		c := constraint.AsSlice()
+		return len(c) > 1 && (c[0] == "hostname" || c[0] == "@hostname") && slices.Contains([]any{"IS", "LIKE", "CLUSTER"}, c[1])
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
@@ -57,7 +58,9 @@ func (w workloads) runsElsewhere(id string, h *host) bool {
 		}
 	}
 	return slices.ContainsFunc(w.apps, func(a marathonapi.App) bool {
-		return a.ID == id && slices.ContainsFunc(a.Tasks, func(t marathonapi.Task) bool { return t.State == "TASK_RUNNING" && t.SlaveID != h.agentID })
+		return a.GetId() == id && slices.ContainsFunc(a.Tasks, func(t *pb.Task) bool {
+			return t.GetState() == "TASK_RUNNING" && t.GetSlaveId() != h.agentID
+		})
 	})
 }
 
@@ -65,7 +68,10 @@ func (w workloads) runsElsewhere(id string, h *host) bool {
 // instance on another host, or can get one.
 func (w workloads) outage(move *pb.Move, all []*host, h *host) string {
 	isConstrained := slices.ContainsFunc(w.apps, func(a marathonapi.App) bool {
-		return a.ID == move.AppId && slices.ContainsFunc(a.Constraints, func(c []string) bool { return len(c) > 2 && c[1] != "GROUP_BY" && c[1] != "MAX_PER" })
+		return a.GetId() == move.AppId && slices.ContainsFunc(a.Constraints, func(constraint *structpb.ListValue) bool {
+			c := constraint.AsSlice()
+			return len(c) > 2 && c[1] != "GROUP_BY" && c[1] != "MAX_PER"
+		})
 	})
 	switch {
 	case move.State == "finishing" || w.runsElsewhere(move.AppId, h):

@@ -260,7 +260,7 @@ func (r *removal) domainWarnings(ctx context.Context, marathon marathonapi.Clien
 	}
 	for _, app := range defined {
 		if app.Labels[pb.DomainLabel] != "" { // A list of apps lacks their domains.
-			app, _ = marathon.App(ctx, app.ID, marathonapi.EmbedDomains) // The app may have been deleted.
+			app, _ = marathon.App(ctx, app.GetId(), marathonapi.EmbedDomains) // The app may have been deleted.
 		}
 		for _, domain := range app.Domains {
 			addresses, _ := net.DefaultResolver.LookupHost(ctx, domain.Name) // The domain may not be in DNS yet.
@@ -293,8 +293,8 @@ func (r *removal) pathWarnings(ctx context.Context, defined []marathonapi.App) (
 		}
 	}
 	for _, app := range defined {
-		for _, mount := range app.Container.Volumes {
-			note(app.ID, mount.HostPath, mount.Mode)
+		for _, mount := range app.GetContainer().GetVolumes() {
+			note(app.GetId(), mount.GetHostPath(), mount.GetMode())
 		}
 	}
 	for _, job := range scheduled {

@@ -173,23 +173,23 @@ func (r *rolling) readWorkloads(ctx context.Context, s servers) (w workloads, er
 func (w workloads) health() map[string]bool {
 	isHealthy := map[string]bool{}
 	for _, a := range w.apps {
-		ready := a.TasksRunning
+		ready := a.Running
 		if len(a.HealthChecks) > 0 {
-			ready = a.TasksHealthy
+			ready = a.Healthy
 		}
-		if a.Instances > 0 {
-			isHealthy[a.ID] = ready+a.TasksFinished >= a.Instances
+		if a.GetInstances() > 0 {
+			isHealthy[a.GetId()] = ready+a.Finished >= a.GetInstances()
 		}
 	}
 	for _, p := range w.pods {
-		stable := 0
+		var stable int32
 		for _, instance := range p.Instances {
 			if instance.Status == "STABLE" {
 				stable++
 			}
 		}
-		if p.Spec.Scaling.Instances > 0 {
-			isHealthy[p.ID] = stable >= p.Spec.Scaling.Instances
+		if wanted := p.Spec.GetScaling().GetInstances(); wanted > 0 {
+			isHealthy[p.ID] = stable >= wanted
 		}
 	}
 	return isHealthy

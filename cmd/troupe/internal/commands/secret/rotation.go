@@ -87,7 +87,7 @@ func restartUsers(command *cobra.Command, s *secretapi.Services, secret *local.S
 		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
 	}
 	for _, one := range definitions {
-		if !apps.IsReleaseStep(one.Fields) || !secretapi.RefersTo(one, secret.Name) {
+		if !one.Spec().RunsItself() || !secretapi.RefersTo(one, secret.Name) {
 			continue
 		}
 		if deployments, _ := s.Marathon.Deployments(ctx); slices.ContainsFunc(deployments,

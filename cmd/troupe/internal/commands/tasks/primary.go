@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -43,14 +44,14 @@ func (p primaries) current(ctx context.Context, name string) (string, error) {
 	defer cancel()
 	app, err := p.marathon.App(ctx, name)
 	name, member := cli.Printable(name), cli.Printable(appid.Member(name, 0))
-	switch at := slices.IndexFunc(app.Tasks, marathonapi.Task.IsPrimary); {
-	case cli.IsNotFound(err), err == nil && app.Members == 0:
+	switch at := slices.IndexFunc(app.Tasks, (*pb.Task).GetPrimary); {
+	case cli.IsNotFound(err), err == nil && app.GetMembers() == 0:
 		return "", nil
 	case err != nil:
 		return "", fmt.Errorf("find the primary of %s: %w; name a member instead, such as %s", name, err, member)
 	case at >= 0:
-		return app.Tasks[at].ID, nil
-	case app.Primary == "":
+		return app.Tasks[at].GetId(), nil
+	case app.GetPrimary() == "":
 		return "", cli.NotFound(fmt.Errorf("%s has members, but no check for its primary; name a member, such as %s", name, member))
 	}
 	return "", cli.NotRunning(fmt.Errorf("%s has no primary at the moment; see `troupe why %[1]s`, or name a member, such as %s", name, member))

@@ -21,10 +21,10 @@ import (
 // this name. The result is empty for other names. A volume that doesn't belong to the member takes precedence over it.
 func (b beforeRestore) memberVolumes(name string) (names []string) {
 	for _, set := range b.sets {
-		number := slices.Index(appid.Volumes(set.ID, set.ID, int32(set.Members)), name)
-		for _, mount := range set.Container.Volumes {
-			if number >= 0 && mount.Persistent != nil && mount.Mode != "RO" {
-				names = append(names, appid.Member(appid.Volume(set.ID, mount.Persistent.Name), int32(number)))
+		number := slices.Index(appid.Volumes(set.GetId(), set.GetId(), set.GetMembers()), name)
+		for _, mount := range set.GetContainer().GetVolumes() {
+			if number >= 0 && mount.GetPersistent() != nil && mount.GetMode() != "RO" {
+				names = append(names, appid.Member(appid.Volume(set.GetId(), mount.GetPersistent().GetName()), int32(number)))
 			}
 		}
 	}

@@ -202,8 +202,8 @@ func otherHostPaths(ctx context.Context, c volumes.Client, scheduled map[string]
 		}
 		for _, id := range volume.Apps {
 			app, _ := c.App(ctx, id) // Without the definition, the warning is omitted.
-			for _, mount := range app.Container.Volumes {
-				warn(id, mount.HostPath, mount.Mode)
+			for _, mount := range app.GetContainer().GetVolumes() {
+				warn(id, mount.GetHostPath(), mount.GetMode())
 			}
 		}
 		for _, status := range scheduled[volume.Name] {

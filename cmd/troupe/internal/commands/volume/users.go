@@ -49,7 +49,7 @@ func (e *launchError) Error() string { return e.reason }
 // explain returns the reason with the last output of the task.
 func (u *volumeUser) explain(ctx context.Context, failed *launchError) string {
 	explanation := u.id + ": " + failed.reason
-	if failure := failed.app.LastTaskFailure; failure.GetTaskId() != "" && failure.GetVersion() == failed.app.Version {
+	if failure := failed.app.GetLastFailure(); failure.GetTaskId() != "" && failure.GetVersion() == failed.app.GetVersion() {
 		explanation += apps.QuoteOutput(ctx, u.Client, failure.GetTaskId())
 	}
 	return explanation
@@ -69,7 +69,7 @@ func readBeforeRestore(ctx context.Context, c volumes.Client) (before beforeRest
 	before.apps, err = builtin.Apps[restoreplan.App](ctx, c.MarathonClient, "")
 	if err == nil && slices.ContainsFunc(before.apps, func(app restoreplan.App) bool { return app.Members != nil }) {
 		before.sets, err = c.Apps(ctx)
-		before.sets = slices.DeleteFunc(before.sets, func(app marathonapi.App) bool { return app.Members == 0 })
+		before.sets = slices.DeleteFunc(before.sets, func(app marathonapi.App) bool { return app.GetMembers() == 0 })
 	}
 	return before, err
 }
@@ -94,7 +94,7 @@ func awaitUsers(ctx context.Context, c volumes.Client, timeout time.Duration, ou
 				continue
 			}
 			u := &volumeUser{Client: c.Client, timeout: timeout, id: id, host: volume.Host, seen: map[string]time.Time{}}
-			if u.before, err = c.App(ctx, id, marathonapi.EmbedRollout); err == nil && u.before.Instances > 0 {
+			if u.before, err = c.App(ctx, id, marathonapi.EmbedRollout); err == nil && u.before.GetInstances() > 0 {
 				users = append(users, u)
 			} else if err != nil && !cli.IsNotFound(err) && cli.StatusOf(cli.ForScripts(err)) != cli.StatusRefused { // It can be in another group.
 				return err
@@ -151,7 +151,7 @@ func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 	activity.Store(new("waiting for " + cli.Printable(u.id)))
 	defer cli.ShowActivity(func() string { return *activity.Load() })()
 	for progressed, active := time.Now(), time.Now(); ; {
-		ready := u.app.Rollout.Ready
+		ready := u.app.GetRollout().GetReady()
 		if u.app, err = u.App(ctx, u.id, marathonapi.EmbedRollout, marathonapi.EmbedDiagnosis); err != nil {
 			return "", err
 		}
@@ -159,7 +159,7 @@ func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 		if done || err != nil {
 			return "", err
 		}
-		if u.app.Rollout.Ready > ready {
+		if u.app.Rollout.GetReady() > ready {
 			progressed = time.Now()
 		}
 		if starting {
@@ -167,10 +167,10 @@ func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 		} else if time.Since(active) > launchTime {
 			return u.whyNotLaunched()
 		}
-		status := fmt.Sprintf("%d of %d instances ready", u.app.Rollout.Ready, u.app.Instances)
+		status := fmt.Sprintf("%d of %d instances ready", u.app.Rollout.GetReady(), u.app.GetInstances())
 		if check := u.app.Reason(appstate.CheckFails); check != nil {
 			status += "; " + cli.Printable(check.Text)
-		} else if u.app.Rollout.Ready >= u.app.Instances {
+		} else if u.app.Rollout.GetReady() >= u.app.GetInstances() {
 			status += "; checking that they keep running"
 		}
 		activity.Store(new(cli.Printable(u.id) + ": " + status))
@@ -187,11 +187,13 @@ func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 // no old instance serves meanwhile. Instances without a health check must keep running for operation.FirstMoments.
 func (u *volumeUser) launchOutcome(now time.Time) (done, starting bool, err error) {
 	app := u.app
-	isNew := app.LastTaskFailure.GetTaskId() != u.before.LastTaskFailure.GetTaskId()
-	if isNew && app.Members > 0 && app.LastTaskFailure.GetHost() != u.host { // Other members may fail until they can join the restored one.
-		return app.Rollout.Ready >= app.Instances, true, nil
+	isNew := app.LastFailure.GetTaskId() != u.before.LastFailure.GetTaskId()
+	isReady := app.Rollout.GetReady() >= app.GetInstances()
+	// Other members may fail until they can join the restored one.
+	if isNew && app.GetMembers() > 0 && app.LastFailure.GetHost() != u.host {
+		return isReady, true, nil
 	}
-	if failure := app.LastTaskFailure; isNew {
+	if failure := app.LastFailure; isNew {
 		switch failure.GetState() {
 		case "TASK_FAILED", "TASK_ERROR", "TASK_KILLED": // Marathon kills an unhealthy task.
 			return false, false, u.launchFailure()
@@ -199,31 +201,31 @@ func (u *volumeUser) launchOutcome(now time.Time) (done, starting bool, err erro
 			return true, false, nil
 		}
 	}
-	live, unproven := 0, false
+	live, unproven := int32(0), false
 	for _, task := range app.Tasks {
-		if task.State == "TASK_RUNNING" {
-			u.seen[task.ID] = cmp.Or(u.seen[task.ID], now)
-			unproven = unproven || !app.IsChecked() && now.Sub(u.seen[task.ID]) < operation.FirstMoments
+		if task.GetState() == "TASK_RUNNING" {
+			u.seen[task.GetId()] = cmp.Or(u.seen[task.GetId()], now)
+			unproven = unproven || !app.IsChecked(false) && now.Sub(u.seen[task.GetId()]) < operation.FirstMoments
 		}
-		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING"}, task.State) {
+		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING"}, task.GetState()) {
 			live++
 		}
 	}
-	return app.Rollout.Ready >= app.Instances && !unproven, unproven || live+app.TasksFinished > app.Rollout.Ready && !app.Rollout.IsAtGate(), nil
+	return isReady && !unproven, unproven || live+app.Finished > app.Rollout.GetReady() && !app.Rollout.IsAtGate(), nil
 }
 
 // launchFailure omits the number of failures, which includes those on the former files.
 func (u *volumeUser) launchFailure() error {
-	return &launchError{reason: apps.DescribeCrash(u.app.LastTaskFailure.GetMessage(), u.app.LastTaskFailure.GetState(), 1), app: u.app}
+	return &launchError{reason: apps.DescribeCrash(u.app.LastFailure.GetMessage(), u.app.LastFailure.GetState(), 1), app: u.app}
 }
 
 // whyNotLaunched returns what an app is waiting for. The switch has reset the app's launch delay, so a new delay means that a task has
 // failed before the command's first request.
 func (u *volumeUser) whyNotLaunched() (string, error) {
-	if u.app.Reason(appstate.Delay) != nil && u.app.Rollout.Failures > 0 {
+	if u.app.Reason(appstate.Delay) != nil && u.app.Rollout.GetFailures() > 0 {
 		return "", u.launchFailure()
 	}
-	return cmp.Or(u.app.Obstacle().GetText(), fmt.Sprintf("%d of %d instances were launched", u.app.Rollout.Ready, u.app.Instances)), nil
+	return cmp.Or(u.app.Obstacle().GetText(), fmt.Sprintf("%d of %d instances were launched", u.app.Rollout.GetReady(), u.app.GetInstances())), nil
 }
 
 // undoAdvice returns one command line that gives the apps their former files again, or the reason why there is none.
