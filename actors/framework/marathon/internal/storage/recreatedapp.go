@@ -118,7 +118,11 @@ func (v View) renameEffects(created *pb.App) (effects volumeEffects) {
 		}
 		left, wrote := appdata.MountOf(former, g.Name)
 		replaces := func(mount appdata.Mount) bool { return mount.Path == left.Path }
-		if wrote && appdata.Command(former).Program() == appdata.Command(created).Program() && !slices.Contains(definition.VolumeNames(created), g.Name) && !slices.ContainsFunc(v.mountsWithData(created), replaces) {
+		runsProgram := func(a *pb.App) bool { return appdata.Command(a).Program() == appdata.Command(former).Program() }
+		continues := func(a App) bool { return runsProgram(a.definition()) && hasMount(appdata.Mounts(a.definition()), left) }
+		hasData := slices.Contains(definition.VolumeNames(created), g.Name) || slices.ContainsFunc(v.mountsWithData(created), replaces)
+		// The agent reports a successor as the writer only some time after its start.
+		if wrote && runsProgram(created) && !hasData && !slices.ContainsFunc(v.Apps.Users()[g.Name], continues) {
 			effects.leaves(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, mount that volume at %s, "+
 				"or first copy it with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, left.Path)
 		}
