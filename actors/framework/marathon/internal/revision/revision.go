@@ -121,9 +121,13 @@ func (p Project) Next(request *pb.StartOperation, c Cluster) (*pb.Revision, *pb.
 		Number: last.GetNumber() + 1, Key: asked.Key, Author: request.Caller.GetPrincipal(), StartedAt: c.Now().UTC().Format(values.TimeFormat),
 		Jobs: asked.Jobs, ChangedJobs: asked.ChangedJobs, Secrets: asked.Secrets, Restores: asked.Restores, AwaitedRemovals: asked.AwaitedRemovals,
 	}
-	if next.ExactFiles = asked.ExactFiles; next.Restores != 0 {
-		next.ExactFiles = p.numbered(next.Restores).GetExactFiles()
+	isExact := asked.ExactFiles
+	if next.Restores != 0 {
+		isExact = p.numbered(next.Restores).GetExactFiles()
 		next.Skipped = slices.Compact(slices.Sorted(slices.Values(asked.Skipped)))
+	}
+	if isExact {
+		next.ExactFiles = new(true)
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(asked.Apps))) {
 		a := &pb.RevisedApp{Id: id, Version: c.Definition(id).GetVersion()}

@@ -28,7 +28,7 @@ func (p planner) droppedFiles(ctx context.Context, project *compose.Project, exi
 	}
 	for _, id := range slices.Compact([]string{project.Group, group}) { // An override file can rename the project.
 		found, err := apps.ReadRevisions(ctx, p.marathon.API, id, "")
-		if err != nil || len(found.Revisions) > 0 && found.Revisions[0].ExactFiles {
+		if err != nil || len(found.Revisions) > 0 && found.Revisions[0].GetExactFiles() {
 			return nil, err
 		}
 		hasApps := slices.ContainsFunc(sortedKeys(existing.Apps), func(app string) bool { return appid.Parent(app) == id })
