@@ -107,7 +107,6 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.await("ready", "volume", "restore", "shop/dada", "--empty")
 	c.succeeds("/shop/dada@1 is kept, because /shop/dada is still empty", "volume", "prune", "--yes")
 	c.await("", "volume", "delete", "shop/data", "--yes")
-	c.succeeds("", "job", "delete", "dump")
 	c.await("", "volume", "delete", "shop/dada", "--yes")
 	c.succeeds("/shop/dada@1 is kept, because /shop/dada has no current generation", "volume", "prune", "--yes")
 	c.fails("the volume /shop/data has lost its data since the plan was made", "apply", plan)

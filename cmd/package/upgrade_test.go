@@ -28,6 +28,7 @@ const publishedPorts = `(.kind == "firewall_bypassed")`
 func TestUpgradeFromRelease(t *testing.T) {
 	hosttest.Slow(t, "upgrades")
 	a := newUpgradedApplication(t)
+	a.addPasswordUsers()
 	a.first.enter(upgrading, "troupe backup cluster.backup") // goBack would otherwise restore the apps that only watch the upgrade.
 	a.runFormerApps()
 	a.duringFailedUpdate(func() {
@@ -37,6 +38,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 		ports.finish()
 	})
 	a.keepFormerPorts()
+	a.checkPasswordUsers()
 	a.rebootAll()
 	a.goBack()
 }

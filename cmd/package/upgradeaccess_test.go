@@ -45,3 +45,26 @@ func TestUpgradeListsUsersWithoutGrant(t *testing.T) {
 	h.MustRun("rm /var/cache/troupe/installed")
 	l.must(upgrade)
 }
+
+// addPasswordUsers gives all masters the users ann, who is a viewer, and bob, who has no grant.
+func (a *upgradedApplication) addPasswordUsers() {
+	a.step("add users with passwords", anyFails, func() {
+		for _, h := range a.hosts {
+			h.MustRun(`umask 077; for name in ann bob; do echo "$name secret" > $name; done
+				{ cat /etc/troupe/credential; echo; cat ann bob; } > /etc/troupe/credentials
+				echo 'credentials: /etc/troupe/credentials' >> /etc/troupe/master.yaml
+				systemctl restart troupe-master`)
+			h.Await(`[ "$(troupe masters | grep -c -E ' (leads|follows) ')" = 3 ]`)
+		}
+		a.first.Await("troupe access grant ann viewer / && troupe app list --credential=bob")
+		a.awaitHealth(a.first)
+	})
+}
+
+// checkPasswordUsers checks that only the user with a grant has access after the upgrade.
+func (a *upgradedApplication) checkPasswordUsers() {
+	for _, h := range a.hosts {
+		h.Await("troupe app list --credential=ann | grep /prod/web")
+		h.MustRun("{ ! troupe app list --credential=bob 2>&1; } | grep 'bob has no grant'")
+	}
+}

@@ -111,10 +111,10 @@ func (w *watchedPorts) isOpen(ctx context.Context, address string, timeout time.
 	return err == nil
 }
 
-// formerStack has a published port, which the present rules would close on a host with a firewall.
-const formerStack = `mkdir -p former; cat > former/compose.yaml <<END
+// formerStack has a published port, which the present rules would close on a host with a firewall, and a password from .env.
+const formerStack = `mkdir -p former; echo DB_PASSWORD=sesame > former/.env; cat > former/compose.yaml <<'END'
 services:
-  db: {image: busybox, init: true, command: "busybox httpd -f -p 80", ports: ["6379:80"], environment: {BUILD: %s}}
+  db: {image: busybox, init: true, command: "busybox httpd -f -p 80", ports: ["6379:80"], environment: {BUILD: %s, WORD: "${DB_PASSWORD}"}}
 END
 troupe apply former/compose.yaml`
 
@@ -148,9 +148,9 @@ func (a *upgradedApplication) addressOf(from *host, app string, lost *host) stri
 }
 
 // keepFormerPorts checks that the ports stay as they were after the upgrade, after an unchanged file, and after the loss of their hosts.
-// Only an accepted change closes the published one.
+// Only an accepted change closes the published one, and makes the password a secret.
 func (a *upgradedApplication) keepFormerPorts() {
-	a.first.MustRun(fmt.Sprintf(formerStack, "one"))
+	a.first.MustRun(fmt.Sprintf(formerStack, "one") + " | grep 'nothing to change'")
 	a.checkFormerPorts(a.first, nil)
 	for _, app := range []string{"former/db", "former/cache"} {
 		a.step("lose the host of "+app, anyFails, func() {
@@ -166,5 +166,6 @@ func (a *upgradedApplication) keepFormerPorts() {
 	if address := a.addressOf(a.first, "former/db", nil); (&watchedPorts{site: a.site}).isOpen(a.t.Context(), address, 3*time.Second) {
 		a.t.Errorf("the port %s is open after the change", address)
 	}
+	a.first.MustRun("troupe exec former/db -- printenv WORD | grep sesame && ! troupe app show former/db -o json | grep sesame")
 	a.first.MustRun("troupe app delete former/db && troupe app delete former/cache")
 }
