@@ -58,7 +58,7 @@ const revokeToken = ({name}) => ask({
 /** @param {Token} token */
 const expiry = ({expires}) => !expires ? 'never' : expires * 1000 < Date.now() ? badge('expired', 'bad') : time(expires);
 
-/** @returns {import('./shell.js').Page} */
+/** @returns {Page} */
 export function accessPage() {
   /** @type {Grant[]|undefined} */
   let grants;

@@ -20,7 +20,7 @@ let self;
 /** @param {import('./format.js').Amounts} used */
 const resources = (used) => meters(amounts(self.resources), used, amounts(), diskMeter(used.disk));
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 const overview = {
   title: 'Agent', early: true,
   async read() {
@@ -42,7 +42,7 @@ const overview = {
   ] : [heading('Agent'), loading()],
 };
 
-/** Supports the same addresses as the master's pages, for this agent. @param {string[]} path @param {URLSearchParams} query @returns {import('./shell.js').Page} */
+/** Supports the same addresses as the master's pages, for this agent. @param {string[]} path @param {URLSearchParams} query @returns {Page} */
 function find([first, ...rest], query) {
   const agent = self?.id?.value ?? '';
   switch (first) {

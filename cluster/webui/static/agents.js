@@ -14,7 +14,6 @@ import {readTroubles, troubles} from './troubles.js';
 import {why} from './why.js';
 
 /** @typedef {import('./cluster.js').Agent} Agent */
-/** @typedef {import('./shell.js').Page} Page */
 
 /** @param {Agent} agent */
 const stateOf = (agent) => agent.drain ? stateName(agent.drain.state ?? 'draining') : agent.deactivated ? 'deactivated' : agent.active ? 'active' : 'disconnected';

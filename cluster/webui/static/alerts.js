@@ -144,7 +144,7 @@ const alertTables = ({receivers = [], silences, problems = []}, changed) => [tab
   ],
 })];
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const alertsPage = {
   title: 'Alerts',
   async read() {

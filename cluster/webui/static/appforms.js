@@ -7,7 +7,7 @@ import {ask, field, later, typed} from './dialog.js';
 import {h} from './dom.js';
 import {seconds, time} from './format.js';
 import {appPath, hasFailed, marathon} from './marathonstate.js';
-import {read, send} from './request.js';
+import {escaped, read, send} from './request.js';
 import {confines} from './rights.js';
 import {isComputed, withoutComputed} from './scaling.js';
 import {servicesOf} from './services.js';
@@ -42,9 +42,8 @@ export const restart = (app, warning) => ask({
   title: `Restart ${app.id}?`, button: 'Restart', about: `Running instances are replaced, a few at a time. ${warning}`.trim(), fields: force(app),
   async act(values) { // An app with volumes keeps its images, because a moved tag could keep its data elsewhere.
     const {app: {images = [], container}} = await read(`${appPath(app.id)}?embed=app.images`);
-    const hasData = container?.volumes?.some((/** @type {any} */ volume) => volume.persistent || volume.mode === 'RW');
-    const kept = (hasData ? images : []).map((/** @type {string} */ image) => `&image=${encodeURIComponent(image)}`).join('');
-    await operate(values, {kind: 'restart', apps: [app.id]}, kept);
+    const kept = container?.volumes?.length > 0 ? images : [];
+    await operate(values, {kind: 'restart', apps: [app.id]}, ['', ...kept.map(encodeURIComponent)].join('&image='));
   },
 });
 
@@ -64,10 +63,7 @@ export const killInstance = (app, task) => ask({
 });
 
 /** @param {string} id */
-const encodePath = (id) => id.split('/').map(encodeURIComponent).join('/');
-
-/** @param {string} id */
-const groupPath = (id) => `/v2/groups${encodePath(id)}`;
+const groupPath = (id) => `/v2/groups${escaped(id)}`;
 
 /** @param {string} id */
 export const scaleGroup = (id) => ask({
@@ -84,7 +80,7 @@ export const destroyGroup = (id) => ask({
     await send('DELETE', groupPath(id)).catch((error) => { // After a failure for the jobs, the user tries again.
       if (error.status !== 404) throw error;
     });
-    if (servicesOf('chronos').length > 0) await send('DELETE', `/v1/scheduler/group${encodePath(id)}`);
+    if (servicesOf('chronos').length > 0) await send('DELETE', `/v1/scheduler/group${escaped(id)}`);
     location.hash = '#/apps';
   },
 });

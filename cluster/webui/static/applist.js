@@ -7,7 +7,7 @@ import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
 import {appStates, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {apart, badge, breakable, button, heading, link, logSearchLink, related} from './parts.js';
 import {groupJobs, noProject, readProject, revisionTable} from './project.js';
-import {at, read} from './request.js';
+import {at, escaped, read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {scalingLabel} from './scaling.js';
 import {servicesOf} from './services.js';
@@ -17,10 +17,9 @@ import {readTroubles, troubles} from './troubles.js';
 import {memory, readMemory} from './usage.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
-/** @typedef {import('./shell.js').Page} Page */
 
 /** @param {string} first @param {string} id */
-const to = (first, id) => `#/${first}${id.split('/').map(encodeURIComponent).join('/')}`;
+const to = (first, id) => `#/${first}${escaped(id)}`;
 
 /** An ID whose parts are links to the groups. @param {string} id */
 function appLink(id) {

@@ -27,7 +27,6 @@ import {lastHour} from './usage.js';
 import {readVolumes, volumePage, volumeTable} from './volumes.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
-/** @typedef {import('./shell.js').Page} Page */
 /**
  * @typedef {{versions: string[], definitions: any[], failed: string[], authors?: Record<string, string>,
  *   differences?: Record<string, import('./changes.js').Difference[]>}} History

@@ -57,7 +57,7 @@ function batchShares(jobs, changed) {
   });
 }
 
-/** @returns {import('./shell.js').Page} */
+/** @returns {Page} */
 export function batchList() {
   /** @type {any[]} */
   let jobs = [];
@@ -100,7 +100,7 @@ export function batchList() {
 /** Quotes a word if a shell would split or interpret it. @param {string} word */
 const shellWord = (word) => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
-/** @param {string} id @returns {import('./shell.js').Page} */
+/** @param {string} id @returns {Page} */
 export function oneBatchJob(id) {
   /** @type {any} undefined before the first response, and null for an unknown job */
   let status;

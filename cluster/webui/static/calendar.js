@@ -36,7 +36,7 @@ function edges(from, week) {
   return [...all, later(from, 1)];
 }
 
-/** @param {URLSearchParams} query @returns {import('./shell.js').Page} */
+/** @param {URLSearchParams} query @returns {Page} */
 export function calendar(query) {
   const week = query.get('show') !== 'day';
   const from = midnight(query.get('from'));

@@ -73,7 +73,7 @@ function obstacles(status) {
     [(status.app ? appLink : podLink)(diagnosis.id), `: ${diagnosis.summary}`]);
 }
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const deploymentList = {
   title: 'Deployments',
   async read() {

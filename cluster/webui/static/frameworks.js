@@ -10,8 +10,6 @@ import {table} from './table.js';
 import {taskTables} from './tasks.js';
 import {why} from './why.js';
 
-/** @typedef {import('./shell.js').Page} Page */
-
 /** @param {any} framework */
 export const frameworkState = (framework) => framework.completed ? badge('completed', 'over') : framework.active ? badge('active', 'good') :
   badge(framework.connected ? 'inactive' : 'disconnected', 'warn');

@@ -56,7 +56,7 @@ export function relatives(name) {
   return [...chronos.jobs.values()].filter((job) => all.has(job.name));
 }
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const graph = {
   title: 'Dependencies', read: readJobs,
   show(changed) {

@@ -34,7 +34,7 @@ function usedBy({users = [], expires}) {
   });
 }
 
-/** @returns {import('./shell.js').Page} */
+/** @returns {Page} */
 export function imageList() {
   /** @type {{images: Image[], bytes: number, users_unknown?: string}|undefined} */
   let list;

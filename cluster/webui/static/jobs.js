@@ -14,7 +14,6 @@ import {mayAnywhere, mayIn} from './rights.js';
 import {compare, table} from './table.js';
 
 /** @typedef {import('./chronosstate.js').Job} Job */
-/** @typedef {import('./shell.js').Page} Page */
 
 /** @param {string[]} names */
 const jobLinks = (names) => names.map((name, i) => [i > 0 && ', ', link(to('jobs', name), name)]);

@@ -32,7 +32,7 @@ function tasksOf(framework, name) {
   return [...new Set([...ended, ...running].slice(selected.length - mostTasks).concat(selected))];
 }
 
-/** @param {string} framework @param {string} name @returns {import('./shell.js').Page} */
+/** @param {string} framework @param {string} name @returns {Page} */
 export function allLogs(framework, name) {
   const left = new AbortController();
   const pre = h('pre', {'data-own': true, 'data-key': name, tabindex: 0, 'aria-label': `Output of ${name}`});

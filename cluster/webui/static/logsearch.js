@@ -15,7 +15,7 @@ const periods = [['1', 'Last hour'], ['6', 'Last 6 hours'], ['24', 'Last day'], 
 /** The number of colors in style.css. */
 const colors = 8;
 
-/** @param {string} kind app, group, job or task @param {string} id @returns {import('./shell.js').Page} */
+/** @param {string} kind app, group, job or task @param {string} id @returns {Page} */
 export function logSearch(kind, id) {
   const pre = h('pre', {'data-own': true, tabindex: 0, 'aria-label': `Matching output of ${id}`});
   const setting = (/** @type {string} */ name) => place().query.get(name) ?? (name === 'hours' ? '24' : '');

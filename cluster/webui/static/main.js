@@ -32,8 +32,6 @@ import {place, run} from './shell.js';
 import {lastOutput, oneTask, ownerLink, taskLink, taskList} from './tasks.js';
 import {troubleList} from './troubles.js';
 
-/** @typedef {import('./shell.js').Page} Page */
-
 const appsEntry = ['apps', 'Apps', 'group', 'deployments'];
 const apps = [...appsEntry, 'volumes']; // the pages that need Marathon
 const jobs = ['jobs', 'Jobs', 'calendar', 'graph'];

@@ -89,7 +89,7 @@ const end = ({id}) => ask({
   act: () => call({type: 'STOP_MAINTENANCE', stop_maintenance: {machines: [id]}}),
 });
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const maintenance = {
   title: 'Maintenance', read: readMachines,
   show: (changed) => [heading('Maintenance', undefined, may('UPDATE_MAINTENANCE_SCHEDULE') && button('Schedule maintenance…', plan)), !machines ? loading() : table({

@@ -1,6 +1,6 @@
 // The state of Marathon: the initial apps and deployments, and the changes from the event stream.
 
-import {at, read} from './request.js';
+import {at, escaped, read} from './request.js';
 import {noteLevels} from './rights.js';
 
 /**
@@ -47,7 +47,7 @@ export const taskName = (id) => id.split('/').filter(Boolean).reverse().join('.'
 const few = 20;
 
 /** @param {string} id of an app, which has slashes */
-export const appPath = (id) => `/v2/apps${id.split('/').map(encodeURIComponent).join('/')}`;
+export const appPath = (id) => `/v2/apps${escaped(id)}`;
 
 async function readAll() {
   const [{apps}, deployments, {cluster, levels}] = await Promise.all([

@@ -18,7 +18,7 @@ export const readFlags = async () => flags ??= /** @type {Record<string, string>
 /** Allows line breaks after underscores. @param {string} name */
 const flag = (name) => h('code', {class: 'flag'}, `--${name}`.split('_').map((word, i) => [i > 0 && ['_', h('wbr')], h('span', {class: 'whole'}, word)]));
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const flagList = {
   title: 'Flags', early: true,
   read: readFlags,
@@ -44,7 +44,7 @@ export function otherMasters(trouble) {
   return others.length > 0 && [' Open this page on ', others.map((address, i) => [i > 0 && ' or ', link(`//${address}/${location.hash}`, address)]), '.'];
 }
 
-/** The masters, in the words of `troupe masters`. @type {import('./shell.js').Page} */
+/** The masters, in the words of `troupe masters`. @type {Page} */
 export const masterList = {
   title: 'Masters', early: true,
   read: readMasters,
@@ -68,7 +68,7 @@ const level = () => ask({
   }}),
 });
 
-/** @returns {import('./shell.js').Page} */
+/** @returns {Page} */
 export function masterLog() {
   const path = '/master/log';
   const {show, leave} = output(path, (query) => `/files/read?${new URLSearchParams({path, .../** @type {any} */ (query)})}`);

@@ -10,7 +10,7 @@ import {agentLink, frameworkLink} from './tasks.js';
 /** @type {any[]} */
 let offers = [];
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const offerList = {
   title: 'Offers',
   async read() {

@@ -158,7 +158,7 @@ function verdict(all) {
 /** The parts whose requests are running. A service that hangs must not delay the others. */
 const pending = new Set();
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const overview = {
   title: 'Overview', early: true,
   async read(changed) {

@@ -79,7 +79,7 @@ export const notice = (...text) => h('p', {class: 'notice', role: 'alert'}, text
 export const missing = (what, id, why = 'It was deleted, has never existed, or belongs to a group that you may not view.', more) =>
   [h('h1', null, `${capital(what)} not found`), h('p', null, h('code', null, id)), h('p', null, why), more];
 
-/** The page for unknown addresses. @param {string} first describes the first page @returns {import('./shell.js').Page} */
+/** The page for unknown addresses. @param {string} first describes the first page @returns {Page} */
 export const notFound = (first) => ({title: 'Not found', early: true, show: () => [h('h1', null, 'Page not found'), h('p', null, link('#/', first))]});
 
 /**

@@ -41,6 +41,9 @@ function explain(status, text) {
 /** On the master's pages, the addresses at which it forwards requests to services, by the beginning of their paths. @type {Record<string, string>} */
 export const forwarded = {};
 
+/** @param {string} id */
+export const escaped = (id) => id.split('/').map(encodeURIComponent).join('/');
+
 /** Returns the address of a path. A proxy may have added a prefix. @param {string} path */
 export function at(path) {
   const start = Object.keys(forwarded).find((start) => path.startsWith(start));

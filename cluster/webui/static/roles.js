@@ -56,7 +56,7 @@ const weight = (role) => ask({
 /** @param {any} of */
 const promise = (of) => Object.keys(of ?? {}).length > 0 ? amountsText(amountsOf(of)) : '–';
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const roleList = {
   title: 'Roles',
   async read() {

@@ -9,8 +9,6 @@ import {at} from './request.js';
 import {table} from './table.js';
 import {agentLink} from './tasks.js';
 
-/** @typedef {import('./shell.js').Page} Page */
-
 /** @param {string} path */
 const nameOf = (path) => path.slice(path.lastIndexOf('/') + 1);
 

@@ -53,7 +53,7 @@ async function readOwners(text) {
   ])).flat();
 }
 
-/** @param {string} text @returns {import('./shell.js').Page} */
+/** @param {string} text @returns {Page} */
 export function search(text) {
   const reasons = whyName(text.trim());
   /** @type {Owner[]} */

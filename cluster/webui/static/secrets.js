@@ -3,7 +3,7 @@
 import {ask, field, typed} from './dialog.js';
 import {ago} from './format.js';
 import {badge, button, heading, link, loading, notice, to} from './parts.js';
-import {read, request, send} from './request.js';
+import {escaped, read, request, send} from './request.js';
 import {mayAnywhere, mayChange} from './rights.js';
 import {table} from './table.js';
 
@@ -12,9 +12,6 @@ import {table} from './table.js';
 
 /** In the format of /secrets. @type {{secrets?: Secret[], problem?: string}|undefined} */
 let list;
-
-/** @param {string} path */
-const escaped = (path) => path.split('/').map(encodeURIComponent).join('/');
 
 /** Begins to replace the instances that have another value. @param {Secret} secret */
 async function restartUsers({name, users = []}) {
@@ -49,7 +46,7 @@ function userLink({kind, id, outdated}) {
   return [name, !!outdated && [' ', badge(`${outdated} outdated`, 'warn')]];
 }
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const secretList = {
   title: 'Secrets',
   async read() {

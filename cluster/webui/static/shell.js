@@ -5,13 +5,6 @@ import {closeMenuWhenDone, showMenu} from './menu.js';
 import {loading} from './parts.js';
 import {mayAnywhere} from './rights.js';
 
-/**
- * @typedef {{title: string, read?: (changed: () => void) => Promise<any>, early?: boolean, leave?: () => void, show: (changed: () => void) => any}} Page
- * read: requests the page's data regularly, and can call changed when a part has arrived; early: the page can be shown before
- * the state has been read; leave: is called at the end
- */
-
-
 /** Returns the unescaped parts of the address. */
 export function place() {
   const [path, query] = location.hash.replace(/^#?\/?/, '').split('?');

@@ -4,7 +4,7 @@ import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, time} from './format.js';
 import {apart, breakable, button, link, notice, to, withCommands} from './parts.js';
-import {read, send} from './request.js';
+import {escaped, read, send} from './request.js';
 import {mayChange} from './rights.js';
 import {table} from './table.js';
 
@@ -54,7 +54,7 @@ const create = ({name}) => ask({
 
 /** @param {string} method @param {string} id @param {string} [action] @param {any} [body] @returns {Promise<Volume>} */
 const change = async (method, id, action = '', body = undefined) =>
-  (await (await send(method, `/v2/volumes${id.split('/').map(encodeURIComponent).join('/')}${action}`, body)).json()).volume;
+  (await (await send(method, `/v2/volumes${escaped(id)}${action}`, body)).json()).volume;
 
 /**
  * Repeats a request until it returns a generation that meets a condition.

@@ -12,7 +12,6 @@ import {usageOf} from './usage.js';
 import {why} from './why.js';
 
 /** @typedef {import('./cluster.js').Task} Task */
-/** @typedef {import('./shell.js').Page} Page */
 
 /** @param {string} agent */
 export const hostOf = (agent) => cluster.agents.get(agent)?.host ?? cluster.lost.get(agent);

@@ -123,7 +123,7 @@ export function troubles(chosen) {
     h('div', {class: 'heading'}, h('h2', null, 'Problems ', h('span', {class: 'count'}, number(rows.length)))), troubleTable(rows));
 }
 
-/** @type {import('./shell.js').Page} */
+/** @type {Page} */
 export const troubleList = {
   title: 'Problems', early: true,
   read: readTroubles,

@@ -55,7 +55,7 @@ export const volumeTable = (title, rows, changed) => table({
   ],
 });
 
-/** The page of all volumes, or of the generations of one, with their snapshots. @param {string} name empty: all @returns {import('./shell.js').Page} */
+/** The page of all volumes, or of the generations of one, with their snapshots. @param {string} name empty: all @returns {Page} */
 export function volumePage(name) {
   /** @type {Awaited<ReturnType<typeof readAll>>|undefined} */
   let all;
