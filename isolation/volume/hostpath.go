@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // This file captures and restores paths of the host. It follows no link, because a task may have created it, and stays on the file
@@ -243,11 +244,10 @@ func FillFolder(folder, root string, size int64, write func(directory string) er
 	} else if !info.IsDir() {
 		restored = staging
 	}
-	// Unlike RENAME_NOREPLACE, this works on all file systems. It can replace only an empty folder that has appeared meanwhile.
-	if err := unix.Rename(restored, folder); errors.Is(err, fs.ErrExist) {
+	if err := durable.Rename(restored, folder); errors.Is(err, fs.ErrExist) {
 		return exists
 	} else if err != nil {
 		return fmt.Errorf("create %s: %w", folder, err)
 	}
-	return unix.Syncfs(int(opened.Fd()))
+	return nil
 }
