@@ -207,7 +207,8 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	info.AppliedInstances = c.AppliedInstances()
 	c.After.Version, c.After.VersionInfo = &version, info
 	if definition.ConfigurationOf(c.After) != definition.ConfigurationOf(c.Before) {
-		a.record.ByOperation = new(c.ByOperation)
+		stopsFirst := a.record.GetByOperation() && definition.WritesHostPath(c.After) // See definition.OverCapacity.
+		a.record.ByOperation = new(c.ByOperation || stopsFirst)
 	}
 	if c.Before == nil {
 		a.record.Running = nil
