@@ -48,7 +48,7 @@ func TestMask(t *testing.T) {
 func TestUsualPasswordsAreHidden(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{"DB_PASS", "word", "***"}, {"DB_PASSWD", "word", "***"}, {"MYSQL_PWD", "word", "***"}, {"PGPASS", "word", "***"},
-		{"SMTP_PASS_2", "word", "***"}, {"SENTRY_DSN", "https://word@sentry/1", "***"},
+		{"ADMIN_PW", "word", "***"}, {"SMTP_PASS_2", "word", "***"}, {"SENTRY_DSN", "https://word@sentry/1", "***"},
 		{"DATABASE", "shop:word@tcp(db:3306)/shop", "shop:***@tcp(db:3306)/shop"},
 		{"DATABASE", "Server=db;Uid=shop;Pwd=word", "Server=db;Uid=shop;Pwd=***"},
 		{"PASSENGER_PORT", "3000", "3000"},

@@ -13,7 +13,7 @@ import (
 // Hidden replaces the values of secrets.
 const Hidden = "***"
 
-const secretWords = `(?i:PASS(?:WORD|WD|PHRASE)|(?:PASS|PWD|DSN)(?:\b|_)|SECRET|TOKEN|KEY)`
+const secretWords = `(?i:PASS(?:WORD|WD|PHRASE)|(?:PASS|PWD?|DSN)(?:\b|_)|SECRET|TOKEN|KEY)`
 
 var (
 	// secretName matches the names of variables and fields whose values are not shown.

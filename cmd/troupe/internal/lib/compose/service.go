@@ -59,6 +59,7 @@ func (p *Project) convert(config types.ServiceConfig) {
 	s.container = object{"docker": s.docker}
 	s.app = object{"id": id, "container": s.container}
 	s.checkJobDependents()
+	s.notePlainArguments()
 	if isScheduled(config) {
 		job := s.job()
 		s.protectVariables(job, p.existing.Jobs[JobName(id)])

@@ -123,6 +123,20 @@ func (s *composeService) protectVariables(fields, stored object) {
 	}
 }
 
+// notePlainArguments adds a note for each command of a service into which the loader has inserted a password.
+func (s *composeService) notePlainArguments() {
+	commands := map[string][]string{"command": s.Command, "entrypoint": s.Entrypoint}
+	if s.HealthCheck != nil {
+		commands["healthcheck"] = s.HealthCheck.Test
+	}
+	for _, key := range sortedKeys(commands) {
+		if line := strings.Join(commands[key], " "); s.Variables.MaskValues(line) != line {
+			s.remark(key, "the password in its %s is stored unencrypted, also in backups; set it in environment, "+
+				"and let a shell read it as $$NAME", key)
+		}
+	}
+}
+
 // variableIn returns the text of a variable in an app or a job, or else the source of its secret. The definition can be nil.
 func variableIn(definition object, name string) (value, source string) {
 	if entry := jobVariable(definition, name); entry != nil {
