@@ -166,6 +166,6 @@ func (a *upgradedApplication) keepFormerPorts() {
 	if address := a.addressOf(a.first, "former/db", nil); (&watchedPorts{site: a.site}).isOpen(a.t.Context(), address, 3*time.Second) {
 		a.t.Errorf("the port %s is open after the change", address)
 	}
-	a.first.MustRun("troupe exec former/db -- printenv WORD | grep sesame && ! troupe app show former/db -o json | grep sesame")
+	a.first.MustRun("troupe exec former/db -- sh -c 'echo $WORD' | grep sesame && troupe app show former/db -o json | jq -e .env.WORD.secret")
 	a.first.MustRun("troupe app delete former/db && troupe app delete former/cache")
 }
