@@ -59,7 +59,9 @@ var rules = []rule{
 
 // translation lists the package that translates Compose files, and the packages of the command troupe that it may import. They may
 // import no others, so the rule also covers indirect imports.
-var translation = []string{module + "cmd/troupe/internal/lib/compose", module + "cmd/internal/document"}
+var translation = []string{
+	module + "cmd/troupe/internal/lib/compose", module + "cmd/troupe/internal/lib/anonymous", module + "cmd/internal/document",
+}
 
 const marathon = module + "actors/framework/marathon"
 
