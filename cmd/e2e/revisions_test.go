@@ -390,6 +390,14 @@ func TestWebUIRevisions(t *testing.T) {
 	b.awaitText("secret changed", "latest")
 	b.awaitGone("TROUPE_ROTATED_AT")
 	b.fits("revised-app", os.Getenv("PICTURES"))
+
+	b.visit("#/group/shop")
+	b.press("Delete…")
+	b.awaitText("All apps and jobs in the group")
+	b.fits("delete-group", os.Getenv("PICTURES"))
+	b.press("Delete")
+	s.commands.await("^$", "job", "list", "-o", "name")
+	s.commands.await("^$", "app", "list", "-o", "name")
 }
 
 // `apply` is killed after each of its requests that change something, alone and together with each server. Each server is also killed
