@@ -194,9 +194,6 @@ func (e *entrance) startBalancer(host string, args ...string) *daemon {
 		"--listener=" + host, "--http_port=" + e.httpPort, "--https_port=" + e.httpsPort, "--stats_port=" + stats,
 	}, args...))
 	d.address = "127.0.0.1:" + stats
-	if len(args) > 1 { // HAProxy
-		d.address = host + ":" + stats
-	}
 	d.restart()
 	return d
 }
