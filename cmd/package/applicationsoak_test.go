@@ -158,7 +158,8 @@ const (
 	diskUsage = "usage of the disk (%)"
 )
 
-// soakLimits contains the maximum of some amounts, by their names.
+// soakLimits contains the maximum of some amounts, by their names. The state grows during the first ten minutes, because Marathon keeps
+// an ended operation for that time. Each deployment of the wiki has one of about 7 KB.
 var soakLimits = map[string]int{
 	logSize:                        (4 + 4) << 10, // The entries, and a snapshot of the state.
 	stateSize:                      3 << 10,       // With a copy of its file in each version, the wiki would need 43 MB.
