@@ -343,6 +343,7 @@ func TestComposeFailingRestart(t *testing.T) {
 
 	// A deployment that may still succeed prevents the whole stop. One that waits for a crashing service doesn't.
 	p.succeeds("", "apply", "--detach", "--group=my-shop", p.with(`services: {a: {BASE, command: sleep 999, healthcheck: {test: [CMD, "false"]}}}`))
+	p.await("its health check fails", "why", "/my-shop/a")
 	p.fails("no app was stopped.*/my-shop/a is", "app", "stop", "--group", "my-shop")
 	p.succeeds("/my-shop/other +1/1", "app", "list")
 	p.succeeds("", "app", "delete", "my-shop/a")
