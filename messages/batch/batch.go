@@ -146,8 +146,8 @@ func WarningDelay(limit, before uint32) uint32 {
 // StoppedMessage is the message of an attempt that the cluster has stopped, as opposed to one that has lost a host.
 const StoppedMessage = "stopped for a service, by a drain, by an operator, or by a host without a master"
 
-// CrowdedReason is the beginning of the reason of a job that doesn't fit next to the services.
-const CrowdedReason = "waits for resources of services"
+// Crowded is the code of the reason of a job that doesn't fit next to the services.
+const Crowded = "crowded"
 
 // KeepingOldDirectory returns a shell command that runs one with cd, and leaves the user's value of OLDPWD. It replaces the arguments.
 func KeepingOldDirectory(cd string) string {

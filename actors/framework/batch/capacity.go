@@ -96,8 +96,8 @@ func (q *queue) crowding(j *job) string {
 	if fitting == int(j.spec().Tasks) || len(q.capacity.GetAgents()) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s, which leave room for %d of its %d tasks with %v; wait, or cancel it and submit one that needs less on each host",
-		pb.CrowdedReason, fitting, j.spec().Tasks, j.need().Quantities())
+	return fmt.Sprintf("waits for resources of services, which leave room for %d of its %d tasks with %v; "+
+		"wait, or cancel it and submit one that needs less on each host", fitting, j.spec().Tasks, j.need().Quantities())
 }
 
 // fittingTasks returns how many tasks of an item fit on the agents, without the resources that are taken on each.

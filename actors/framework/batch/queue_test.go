@@ -247,8 +247,12 @@ func TestReasonNamesServices(t *testing.T) {
 	agent := s.expect(running, "1 RUNNING").Items[0].Tasks[0].AgentId
 	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{{Id: agent, Cpus: 16, Mem: 32768, UsedCpus: 9, UsedMem: 640}}})
 	for cpus, want := range map[float64]string{15: "waits for free resources", 16: "services, which leave room for 0 of its 1 tasks with cpus:16"} {
-		if reason := s.job(s.submit("sleep 1", &pb.Job{Cpus: cpus})).Reason; !strings.Contains(reason, want) {
+		submitted := s.status(&pb.Submit{Job: withCommand("sleep 1", &pb.Job{Cpus: cpus})})
+		if reason := s.job(submitted.Id).Reason; !strings.Contains(reason, want) {
 			t.Errorf("with %v CPUs, the reason is %q, want %q", cpus, reason, want)
+		}
+		if code := submitted.Reasons[0].Code; (code == pb.Crowded) != (cpus == 16) {
+			t.Errorf("with %v CPUs, the submission returns the code %s", cpus, code)
 		}
 	}
 }

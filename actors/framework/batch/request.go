@@ -50,6 +50,7 @@ func (q *queue) request(s *framework.Session, msg actors.Message) actors.Message
 		withItems, id = msg.WithItems, msg.Id
 	case *pb.Submit:
 		j, refused = q.submit(s, who, msg)
+		withItems = true // for the reasons; a new job lists no items
 	case *pb.ChangeJob:
 		id = msg.Id
 		if j, refused = q.lookUp(who, rights.Deployer, id); refused == nil {

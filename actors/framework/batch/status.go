@@ -60,13 +60,16 @@ func (q *queue) reason(j *job) *reason.Reason {
 	if impediment := q.impediment(j); impediment != "" {
 		return wait("blocked", impediment)
 	}
-	shortage := "waits for free resources"
+	code, shortage := "no_room", "waits for free resources"
 	for _, quota := range q.versions.GetQuotas() {
 		if quota.Role == j.role() && len(quota.Limits) > 0 {
 			shortage += " within the quota of role " + quota.Role
 		}
 	}
-	return wait("no_room", cmp.Or(q.crowding(j), shortage)).Then("Show the share and the quota of each group", reason.ListRoles)
+	if crowding := q.crowding(j); crowding != "" {
+		code, shortage = pb.Crowded, crowding
+	}
+	return wait(code, shortage).Then("Show the share and the quota of each group", reason.ListRoles)
 }
 
 // subject returns the name by which `troupe why` knows a job.

@@ -108,8 +108,10 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 	if err == nil {
 		r.warn(call, fmt.Sprint("job ", status.Id))
 	}
-	if strings.HasPrefix(status.GetReason(), pb.CrowdedReason) && !r.quiet {
-		fmt.Fprintf(call.ErrOrStderr(), "%s: warning: job %d %s\n", call.Name(), status.Id, status.Reason)
+	for _, why := range status.GetReasons() {
+		if why.Code == pb.Crowded && !r.quiet {
+			fmt.Fprintf(call.ErrOrStderr(), "%s: warning: job %d %s\n", call.Name(), status.Id, why.Text)
+		}
 	}
 	return c, status, err
 }
