@@ -46,7 +46,7 @@ func TestAppRunShowsWhyItWaits(t *testing.T) {
 	}
 	prints("offers had too few CPUs")
 	marathon.request("DELETE", "/v2/apps/other", "", http.StatusOK, nil)
-	prints("pulling image '" + image)
+	prints("Pulling image '" + image)
 	if got := troupe(t, []string{"MESOS_MASTER=" + master.address}, "logs", "web"); got.status != 3 || !strings.Contains(got.stderr, "is starting, and has no output yet") {
 		t.Errorf("the logs of a task that pulls its image: %v", got)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -93,7 +92,7 @@ func (c *Change) describe(ctx context.Context, t *pb.Target) (text string, hasRe
 	}
 	gate, awaited := app.Reason(appstate.Release, appstate.Canary), app.Reason(appstate.Dependency)
 	obstacle := app.Obstacle(appstate.Release, appstate.Canary, appstate.Dependency)
-	status := cmp.Or(pullProgress(ctx, c.API, app, t.Version), obstacle.GetText())
+	status := cmp.Or(launchProgress(ctx, c.API, app, t.Version), obstacle.GetText())
 	prefix, hasReason := fmt.Sprintf("%s: %d of %d new instances ready; ", id, app.Rollout.GetReady(), app.GetInstances()), status != ""
 	switch {
 	case gate.GetCode() == appstate.Canary && hasReason:
@@ -115,16 +114,16 @@ func (c *Change) describe(ctx context.Context, t *pb.Target) (text string, hasRe
 // statusKey distinguishes the update of an app from its rollback.
 func statusKey(t *pb.Target) string { return t.Id + " " + t.Version }
 
-// pullProgress returns the agent's last report about the image of a new task that hasn't started, or "".
-func pullProgress(ctx context.Context, client marathonapi.Client, app marathonapi.App, version string) string {
+// launchProgress returns the last output of a new task that hasn't started, or "". Its agent writes it, for example while it pulls the image.
+func launchProgress(ctx context.Context, client marathonapi.Client, app marathonapi.App, version string) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The agent may be unreachable from here.
 	defer cancel()
 	for _, task := range app.Tasks {
 		if task.GetVersion() != version || task.GetState() != "TASK_STAGING" && task.GetState() != "TASK_STARTING" {
 			continue
 		}
-		if lines := lastOutput(ctx, client, task.GetId()); len(lines) > 0 && strings.HasPrefix(lines[len(lines)-1], "Pulling image ") {
-			return "p" + lines[len(lines)-1][1:]
+		if lines := lastOutput(ctx, client, task.GetId()); len(lines) > 0 {
+			return lines[len(lines)-1]
 		}
 	}
 	return ""
