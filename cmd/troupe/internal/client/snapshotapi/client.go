@@ -93,6 +93,19 @@ func WithEarlier(ctx context.Context, leader cli.Endpoint, err error, volume str
 		"If this snapshot is damaged, try the one from %s before you change the setup: `troupe volume restore %s --snapshot=%s`", TimeOf(earlier), volume, earlier.Id)))
 }
 
+// Find returns the snapshot with an ID.
+func Find(ctx context.Context, leader cli.Endpoint, id string) (*snapshots.Snapshot, error) {
+	status, err := Status(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return one.Id == id })
+	if at < 0 {
+		return nil, cli.NotFound(fmt.Errorf("there is no snapshot %q; see `troupe snapshot list`", id))
+	}
+	return status.Snapshots[at], nil
+}
+
 // Verify reads a snapshot on the host of a generation, and checks that it would fit there after the deletion of that generation.
 func Verify(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, agentID, persistenceID string) error {
 	defer cli.ShowActivity(func() string { return "reading the snapshot before anything is deleted" })()

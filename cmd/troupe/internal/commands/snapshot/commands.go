@@ -205,22 +205,18 @@ func newDeleteCommand() *cobra.Command {
 	}
 	yes := command.Flags().BoolP("yes", "y", false, "don't ask for confirmation")
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		status, err := snapshotapi.Status(command.Context(), leader)
+		one, err := snapshotapi.Find(command.Context(), leader, args[0])
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return one.Id == args[0] })
-		if at < 0 {
-			return cli.NotFound(fmt.Errorf("there is no snapshot %q; see `troupe snapshot list`", args[0]))
-		}
 		if !*yes {
-			if err := terminal.Confirm("Delete the " + snapshotapi.Describe(status.Snapshots[at]) + "?"); err != nil {
+			if err := terminal.Confirm("Delete the " + snapshotapi.Describe(one) + "?"); err != nil {
 				return err
 			}
 		}
 		defer cli.ShowActivity(func() string { return "waiting for the repository" })()
 		if _, err = snapshotapi.Request(command.Context(), leader, "delete", &snapshots.DeleteSnapshot{Id: args[0]}); err == nil {
-			_, err = fmt.Fprintln(command.OutOrStdout(), "deleted the", snapshotapi.Describe(status.Snapshots[at]))
+			_, err = fmt.Fprintln(command.OutOrStdout(), "deleted the", snapshotapi.Describe(one))
 		}
 		return err
 	})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -30,15 +29,10 @@ the app, and move them into its path. This requires the level admin for /. For v
 		if !path.IsAbs(*folder) {
 			return cli.UsageError{Err: errors.New("expected --to with the absolute path of a new folder")}
 		}
-		status, err := snapshotapi.Status(command.Context(), leader)
+		one, err := snapshotapi.Find(command.Context(), leader, args[0])
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return one.Id == args[0] })
-		if at < 0 {
-			return cli.NotFound(fmt.Errorf("there is no snapshot %q; see `troupe snapshot list`", args[0]))
-		}
-		one := status.Snapshots[at]
 		request := &snapshots.RestoreSnapshot{Id: one.Id, Folder: *folder, Agent: &snapshots.Agent{Host: cmp.Or(*host, one.Host)}}
 		end := cli.ShowActivity(func() string { return "restoring the files" })
 		_, err = snapshotapi.Request(command.Context(), leader, "restore", request)
