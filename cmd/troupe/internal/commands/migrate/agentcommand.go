@@ -38,8 +38,9 @@ func (daemons Daemons) reportAgentCommands(out io.Writer, agents []agent) {
 	fmt.Fprintf(out, "\nCommands of the new agents; replace any %s with the value in the old agent's configuration:\n", placeholder)
 	known := daemons.agentFlags()
 	for _, a := range agents {
-		maps.Copy(a.flags, takeoverFlags)
-		fmt.Fprintf(out, "  %s:\n    %s\n", cli.Printable(a.Hostname), cli.Printable(daemons.agentCommand(known, a.flags)))
+		flags := maps.Clone(a.flags)
+		maps.Copy(flags, takeoverFlags)
+		fmt.Fprintf(out, "  %s:\n    %s\n", cli.Printable(a.Hostname), cli.Printable(daemons.agentCommand(known, flags)))
 	}
 }
 
