@@ -189,6 +189,19 @@ func TestConsequencesAreRefusedForEveryClient(t *testing.T) {
 	}
 }
 
+func TestEditWithConsequenceAsksOnce(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	c.marathon.request("POST", "/v2/apps", writerApp("/db", "exec sleep 1000", `"name": "data"`, ""), http.StatusCreated, nil)
+	settled(t, c.marathon, "/db", 1)
+	user := sitDownAt(t, "env", "VISUAL=sed -i s/data/dada/", binary, "edit", "db", "--master="+c.master.address)
+	user.sees("Continue? [y/N]")
+	user.types("y\r")
+	user.leavesWith(0)
+	c.succeeds("/dada", "volume", "list")
+}
+
 // A request is checked when it arrives, so an earlier plan or answer doesn't cover what has arisen since. Accepted harm isn't
 // reported again, and the routes of Marathon check nothing.
 func TestConsequencesAriseAfterPlans(t *testing.T) {

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -15,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/document"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
-	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -104,11 +102,10 @@ func (p planner) confirm(command *cobra.Command, changes []change, yes bool) err
 	if err := printChanges(command.OutOrStdout(), changes); err != nil || !slices.ContainsFunc(changes, change.isOne) {
 		return err
 	}
-	if !yes {
-		fmt.Fprint(command.ErrOrStderr(), target.Describe()+"Make these changes? [y/N] ")
-		answer, _ := bufio.NewReader(command.InOrStdin()).ReadString('\n')
-		if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-			return errors.New("nothing was changed")
+	needsConsent := slices.ContainsFunc(changes, func(c change) bool { return !p.marathon.Consent.Accepts(c.Consequences) })
+	if !yes && !needsConsent { // Otherwise, apply asks.
+		if err := terminal.Ask("Make these changes?"); err != nil {
+			return err
 		}
 	}
 	return p.apply(command.Context(), command.OutOrStdout(), changes)

@@ -1,21 +1,18 @@
 package operator
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
-	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/service"
 )
@@ -52,8 +49,10 @@ On a terminal, the command asks for confirmation.`,
 					"secrets and volumes; before it runs them again, check that no deployer has changed these\n", cli.Printable(f.GetFrameworkInfo().GetName()))
 			}
 		}
-		if !*yes && !confirm(chosen) {
-			return errors.New("canceled")
+		if !*yes && terminal.IsAttended() {
+			if err := confirm(chosen); err != nil {
+				return err
+			}
 		}
 		for _, f := range chosen {
 			call := &masterv1.Call{Type: masterv1.Call_TEARDOWN.Enum(), Teardown: &masterv1.Call_Teardown{FrameworkId: f.GetFrameworkInfo().GetId()}}
@@ -66,18 +65,13 @@ On a terminal, the command asks for confirmation.`,
 	return command
 }
 
-// confirm asks for confirmation on a terminal. Scripts need none.
-func confirm(frameworks []*framework) bool {
-	if !isatty.IsTerminal(os.Stdin.Fd()) || !isatty.IsTerminal(os.Stderr.Fd()) {
-		return true
-	}
+// confirm shows the frameworks, and asks for confirmation.
+func confirm(frameworks []*framework) error {
 	for _, f := range frameworks {
 		fmt.Fprintf(os.Stderr, "%s (%s) uses %s CPUs and %s of memory\n", cli.Printable(f.GetFrameworkInfo().GetName()), frameworkID(f),
 			cli.Number(cli.Scalar(f.GetAllocatedResources(), "cpus")), cli.Megabytes(cli.Scalar(f.GetAllocatedResources(), "mem")))
 	}
-	fmt.Fprint(os.Stderr, target.Describe()+"Remove it and kill all its tasks? [y/N] ")
-	answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
-	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y")
+	return terminal.Ask("Remove it and kill all its tasks?")
 }
 
 func awaitRemoval(ctx context.Context, leader cli.Endpoint, frameworks []*framework) error {

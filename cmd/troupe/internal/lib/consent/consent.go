@@ -58,6 +58,11 @@ func Deleting(ctx context.Context, volumeID string) context.Context {
 	return rest.Accepting(ctx, &consequence.Acceptance{Keys: []string{deletion.Key()}})
 }
 
+// Accepts reports whether the user has already accepted all consequences.
+func (c *Consent) Accepts(all []*consequence.Consequence) bool {
+	return c.acceptance().Missing(all) == nil
+}
+
 // Require returns an error unless the user accepts all consequences. A command with several steps calls it with those of its plan,
 // before the first step.
 func (c *Consent) Require(all []*consequence.Consequence) error {

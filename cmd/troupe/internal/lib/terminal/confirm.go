@@ -15,11 +15,16 @@ import (
 // IsAttended reports whether a user at a terminal can answer questions.
 func IsAttended() bool { return isatty.IsTerminal(os.Stdin.Fd()) && isatty.IsTerminal(os.Stderr.Fd()) }
 
-// Confirm names the cluster, asks a question on a terminal, and returns an error unless the user agrees. Scripts need no confirmation.
+// Confirm calls Ask on a terminal. Scripts need no confirmation.
 func Confirm(question string) error {
 	if !IsAttended() {
 		return nil
 	}
+	return Ask(question)
+}
+
+// Ask names the cluster, asks a question, and returns an error unless the user agrees.
+func Ask(question string) error {
 	fmt.Fprint(os.Stderr, target.Describe()+question+" [y/N] ")
 	answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
