@@ -79,7 +79,7 @@ func (ct *dockerContainer) writeSecrets() error {
 		return err
 	}
 	for path, volume := range volumes {
-		mode, err := secrets.Mode(ct.order.GetLabels(), ct.order.GetContainer(), volume)
+		mode, _, err := secrets.Mode(ct.order.GetLabels(), ct.order.GetContainer(), volume)
 		if err == nil {
 			err = errors.Join(os.WriteFile(path, volume.GetSource().GetSecret().GetValue().GetData(), 0o600), os.Chmod(path, mode))
 		}
@@ -101,20 +101,23 @@ func (ct *dockerContainer) mountSecret(r *request, wanted *mesos.Volume, target 
 	return errors.New("the secret has no file")
 }
 
-// ownSecrets gives the files to the user of the created container, whose name only its image may know.
+// ownSecrets gives the files to their owners, or else to the user of the created container, whose name only its image may know.
 func (ct *dockerContainer) ownSecrets() error {
 	volumes := ct.secretVolumes()
 	if len(volumes) == 0 {
 		return nil
 	}
 	return ct.callWithRetry("find the user of a container", func(ctx context.Context, api *client.Client) error {
-		owner, err := ct.findUser(ctx, api)
-		if owner == nil {
+		user, err := ct.findUser(ctx, api)
+		if err != nil {
 			return err
 		}
-		for path := range volumes {
-			if err == nil {
-				err = os.Chown(path, owner.Uid, owner.Gid)
+		for path, volume := range volumes {
+			_, owner, _ := secrets.Mode(ct.order.GetLabels(), ct.order.GetContainer(), volume) // writeSecrets has reported its error.
+			if owner != nil {
+				err = errors.Join(err, os.Chown(path, owner.UID, owner.GID))
+			} else if user != nil {
+				err = errors.Join(err, os.Chown(path, user.Uid, user.Gid))
 			}
 		}
 		return err

@@ -24,8 +24,12 @@ func (secret) Name() string { return "volume/secret" }
 func (secret) Shape(_ context.Context, launch *container.Launch) error {
 	return mountVolumes(launch, mesos.Volume_Source_SECRET, func(volume *mesos.Volume, target string) (shim.Mount, error) {
 		content := hex.EncodeToString(volume.GetSource().GetSecret().GetValue().GetData())
-		mode, err := secrets.Mode(launch.Order.GetLabels(), launch.Order.GetContainer(), volume)
-		return shim.Mount{Source: content, Target: target, Type: shim.Secret, Options: fmt.Sprintf("%03o", uint32(mode))}, err
+		mode, owner, err := secrets.Mode(launch.Order.GetLabels(), launch.Order.GetContainer(), volume)
+		options := fmt.Sprintf("%03o", uint32(mode))
+		if owner != nil {
+			options += fmt.Sprintf(":%d:%d", owner.UID, owner.GID)
+		}
+		return shim.Mount{Source: content, Target: target, Type: shim.Secret, Options: options}, err
 	})
 }
 

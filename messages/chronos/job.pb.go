@@ -830,6 +830,8 @@ type Volume struct {
 	Permissions *string `protobuf:"bytes,32,opt,name=permissions" json:"permissions,omitempty"`
 	// Pushed image, named by its digest, that is mounted with the mode RO. troupe apply sets it for the files of a Compose project.
 	Image *string `protobuf:"bytes,33,opt,name=image" json:"image,omitempty"`
+	// Numbers of the file's user and group. Without it, the file belongs to the container's user. Example: "1000:1000"
+	Owner *string `protobuf:"bytes,34,opt,name=owner" json:"owner,omitempty"`
 	// RW, or RO to prevent changes. Default: RW.
 	Mode string `protobuf:"bytes,3,opt,name=mode" json:"mode,omitempty"`
 	// A volume of a storage system.
@@ -915,6 +917,13 @@ func (x *Volume) GetPermissions() string {
 func (x *Volume) GetImage() string {
 	if x != nil && x.Image != nil {
 		return *x.Image
+	}
+	return ""
+}
+
+func (x *Volume) GetOwner() string {
+	if x != nil && x.Owner != nil {
+		return *x.Owner
 	}
 	return ""
 }
@@ -1186,7 +1195,7 @@ const file_chronos_job_proto_rawDesc = "" +
 	"\vPortMapping\x12\x1b\n" +
 	"\thost_port\x18\x01 \x01(\x05R\bhostPort\x12%\n" +
 	"\x0econtainer_port\x18\x02 \x01(\x05R\rcontainerPort\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xff\x02\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\x9c\x03\n" +
 	"\x06Volume\x12\x1b\n" +
 	"\thost_path\x18\x01 \x01(\tR\bhostPath\x12%\n" +
 	"\x0econtainer_path\x18\x02 \x01(\tR\rcontainerPath\x12\x1d\n" +
@@ -1194,7 +1203,8 @@ const file_chronos_job_proto_rawDesc = "" +
 	"\acontent\x18\x1e \x01(\tB\x05\xaa\x01\x02\b\x01R\acontent\x12\x19\n" +
 	"\x04file\x18\x1f \x01(\tB\x05\xaa\x01\x02\b\x01R\x04file\x12'\n" +
 	"\vpermissions\x18  \x01(\tB\x05\xaa\x01\x02\b\x01R\vpermissions\x12\x1b\n" +
-	"\x05image\x18! \x01(\tB\x05\xaa\x01\x02\b\x01R\x05image\x12\x12\n" +
+	"\x05image\x18! \x01(\tB\x05\xaa\x01\x02\b\x01R\x05image\x12\x1b\n" +
+	"\x05owner\x18\" \x01(\tB\x05\xaa\x01\x02\b\x01R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\tR\x04mode\x12:\n" +
 	"\bexternal\x18\x04 \x01(\v2\x1e.troupe.chronos.ExternalVolumeR\bexternal\x12@\n" +
 	"\n" +

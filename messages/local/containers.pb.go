@@ -1220,7 +1220,9 @@ type CheckCompleted struct {
 	TcpConnected bool   `protobuf:"varint,6,opt,name=tcp_connected,json=tcpConnected" json:"tcp_connected,omitempty"`
 	Message      string `protobuf:"bytes,7,opt,name=message" json:"message,omitempty"`
 	// The probe didn't run, because the masters can't provide its secrets now. This says nothing about the task.
-	Postponed     bool `protobuf:"varint,20,opt,name=postponed" json:"postponed,omitempty"`
+	Postponed bool `protobuf:"varint,20,opt,name=postponed" json:"postponed,omitempty"`
+	// Only for the HEALTHCHECK of an image, whose settings the executor doesn't know.
+	ImageSettings *ImageCheckSettings `protobuf:"bytes,21,opt,name=image_settings,json=imageSettings" json:"image_settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1309,6 +1311,74 @@ func (x *CheckCompleted) GetPostponed() bool {
 		return x.Postponed
 	}
 	return false
+}
+
+func (x *CheckCompleted) GetImageSettings() *ImageCheckSettings {
+	if x != nil {
+		return x.ImageSettings
+	}
+	return nil
+}
+
+type ImageCheckSettings struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	IntervalNanos    int64                  `protobuf:"varint,1,opt,name=interval_nanos,json=intervalNanos" json:"interval_nanos,omitempty"`
+	StartPeriodNanos int64                  `protobuf:"varint,2,opt,name=start_period_nanos,json=startPeriodNanos" json:"start_period_nanos,omitempty"`
+	// Number of consecutive failures after which the task is unhealthy.
+	Retries       uint32 `protobuf:"varint,3,opt,name=retries" json:"retries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageCheckSettings) Reset() {
+	*x = ImageCheckSettings{}
+	mi := &file_local_containers_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageCheckSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageCheckSettings) ProtoMessage() {}
+
+func (x *ImageCheckSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_local_containers_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageCheckSettings.ProtoReflect.Descriptor instead.
+func (*ImageCheckSettings) Descriptor() ([]byte, []int) {
+	return file_local_containers_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ImageCheckSettings) GetIntervalNanos() int64 {
+	if x != nil {
+		return x.IntervalNanos
+	}
+	return 0
+}
+
+func (x *ImageCheckSettings) GetStartPeriodNanos() int64 {
+	if x != nil {
+		return x.StartPeriodNanos
+	}
+	return 0
+}
+
+func (x *ImageCheckSettings) GetRetries() uint32 {
+	if x != nil {
+		return x.Retries
+	}
+	return 0
 }
 
 var File_local_containers_proto protoreflect.FileDescriptor
@@ -1417,7 +1487,7 @@ const file_local_containers_proto_rawDesc = "" +
 	"\x06origin\x18\x05 \x01(\tR\x06origin\"2\n" +
 	"\bTCPProbe\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
-	"\x04port\x18\x02 \x01(\rR\x04port\"\x84\x02\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\"\xcd\x02\n" +
 	"\x0eCheckCompleted\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12\x1b\n" +
 	"\ttimed_out\x18\x02 \x01(\bR\btimedOut\x12\x14\n" +
@@ -1428,7 +1498,12 @@ const file_local_containers_proto_rawDesc = "" +
 	"httpStatus\x12#\n" +
 	"\rtcp_connected\x18\x06 \x01(\bR\ftcpConnected\x12\x18\n" +
 	"\amessage\x18\a \x01(\tR\amessage\x12\x1c\n" +
-	"\tpostponed\x18\x14 \x01(\bR\tpostponedB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\tpostponed\x18\x14 \x01(\bR\tpostponed\x12G\n" +
+	"\x0eimage_settings\x18\x15 \x01(\v2 .troupe.local.ImageCheckSettingsR\rimageSettings\"\x83\x01\n" +
+	"\x12ImageCheckSettings\x12%\n" +
+	"\x0einterval_nanos\x18\x01 \x01(\x03R\rintervalNanos\x12,\n" +
+	"\x12start_period_nanos\x18\x02 \x01(\x03R\x10startPeriodNanos\x12\x18\n" +
+	"\aretries\x18\x03 \x01(\rR\aretriesB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_local_containers_proto_rawDescOnce sync.Once
@@ -1442,7 +1517,7 @@ func file_local_containers_proto_rawDescGZIP() []byte {
 	return file_local_containers_proto_rawDescData
 }
 
-var file_local_containers_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_local_containers_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_local_containers_proto_goTypes = []any{
 	(*LaunchContainer)(nil),           // 0: troupe.local.LaunchContainer
 	(*ContainerLaunched)(nil),         // 1: troupe.local.ContainerLaunched
@@ -1461,62 +1536,64 @@ var file_local_containers_proto_goTypes = []any{
 	(*HTTPProbe)(nil),                 // 14: troupe.local.HTTPProbe
 	(*TCPProbe)(nil),                  // 15: troupe.local.TCPProbe
 	(*CheckCompleted)(nil),            // 16: troupe.local.CheckCompleted
-	nil,                               // 17: troupe.local.LaunchContainer.LimitsEntry
-	nil,                               // 18: troupe.local.UpdateContainer.LimitsEntry
-	(*v1.ContainerID)(nil),            // 19: mesos.v1.ContainerID
-	(*v1.CommandInfo)(nil),            // 20: mesos.v1.CommandInfo
-	(*v1.ContainerInfo)(nil),          // 21: mesos.v1.ContainerInfo
-	(*v1.Environment)(nil),            // 22: mesos.v1.Environment
-	(*v1.Resource)(nil),               // 23: mesos.v1.Resource
-	(*v1.FrameworkID)(nil),            // 24: mesos.v1.FrameworkID
-	(*v1.ExecutorID)(nil),             // 25: mesos.v1.ExecutorID
-	(*v1.TaskID)(nil),                 // 26: mesos.v1.TaskID
-	(*v1.Labels)(nil),                 // 27: mesos.v1.Labels
-	(*v1.NetworkInfo)(nil),            // 28: mesos.v1.NetworkInfo
-	(*v1.CgroupInfo)(nil),             // 29: mesos.v1.CgroupInfo
-	(v1.TaskStatus_Reason)(0),         // 30: mesos.v1.TaskStatus.Reason
-	(*v1.TaskResourceLimitation)(nil), // 31: mesos.v1.TaskResourceLimitation
+	(*ImageCheckSettings)(nil),        // 17: troupe.local.ImageCheckSettings
+	nil,                               // 18: troupe.local.LaunchContainer.LimitsEntry
+	nil,                               // 19: troupe.local.UpdateContainer.LimitsEntry
+	(*v1.ContainerID)(nil),            // 20: mesos.v1.ContainerID
+	(*v1.CommandInfo)(nil),            // 21: mesos.v1.CommandInfo
+	(*v1.ContainerInfo)(nil),          // 22: mesos.v1.ContainerInfo
+	(*v1.Environment)(nil),            // 23: mesos.v1.Environment
+	(*v1.Resource)(nil),               // 24: mesos.v1.Resource
+	(*v1.FrameworkID)(nil),            // 25: mesos.v1.FrameworkID
+	(*v1.ExecutorID)(nil),             // 26: mesos.v1.ExecutorID
+	(*v1.TaskID)(nil),                 // 27: mesos.v1.TaskID
+	(*v1.Labels)(nil),                 // 28: mesos.v1.Labels
+	(*v1.NetworkInfo)(nil),            // 29: mesos.v1.NetworkInfo
+	(*v1.CgroupInfo)(nil),             // 30: mesos.v1.CgroupInfo
+	(v1.TaskStatus_Reason)(0),         // 31: mesos.v1.TaskStatus.Reason
+	(*v1.TaskResourceLimitation)(nil), // 32: mesos.v1.TaskResourceLimitation
 }
 var file_local_containers_proto_depIdxs = []int32{
-	19, // 0: troupe.local.LaunchContainer.container_id:type_name -> mesos.v1.ContainerID
-	20, // 1: troupe.local.LaunchContainer.command:type_name -> mesos.v1.CommandInfo
-	21, // 2: troupe.local.LaunchContainer.container:type_name -> mesos.v1.ContainerInfo
-	22, // 3: troupe.local.LaunchContainer.environment:type_name -> mesos.v1.Environment
-	23, // 4: troupe.local.LaunchContainer.resources:type_name -> mesos.v1.Resource
-	17, // 5: troupe.local.LaunchContainer.limits:type_name -> troupe.local.LaunchContainer.LimitsEntry
-	24, // 6: troupe.local.LaunchContainer.framework_id:type_name -> mesos.v1.FrameworkID
-	25, // 7: troupe.local.LaunchContainer.executor_id:type_name -> mesos.v1.ExecutorID
-	26, // 8: troupe.local.LaunchContainer.task_id:type_name -> mesos.v1.TaskID
-	27, // 9: troupe.local.LaunchContainer.labels:type_name -> mesos.v1.Labels
-	19, // 10: troupe.local.ContainerLaunched.container_id:type_name -> mesos.v1.ContainerID
-	28, // 11: troupe.local.ContainerLaunched.network_infos:type_name -> mesos.v1.NetworkInfo
-	29, // 12: troupe.local.ContainerLaunched.cgroup_info:type_name -> mesos.v1.CgroupInfo
-	19, // 13: troupe.local.ContainerLaunchFailed.container_id:type_name -> mesos.v1.ContainerID
-	19, // 14: troupe.local.ContainerTerminated.container_id:type_name -> mesos.v1.ContainerID
-	30, // 15: troupe.local.ContainerTerminated.reasons:type_name -> mesos.v1.TaskStatus.Reason
-	31, // 16: troupe.local.ContainerTerminated.limitation:type_name -> mesos.v1.TaskResourceLimitation
-	19, // 17: troupe.local.KillContainer.container_id:type_name -> mesos.v1.ContainerID
-	19, // 18: troupe.local.DestroyContainer.container_id:type_name -> mesos.v1.ContainerID
-	19, // 19: troupe.local.WaitContainer.container_id:type_name -> mesos.v1.ContainerID
-	19, // 20: troupe.local.UpdateContainer.container_id:type_name -> mesos.v1.ContainerID
-	23, // 21: troupe.local.UpdateContainer.resources:type_name -> mesos.v1.Resource
-	18, // 22: troupe.local.UpdateContainer.limits:type_name -> troupe.local.UpdateContainer.LimitsEntry
-	19, // 23: troupe.local.RecoverContainers.known:type_name -> mesos.v1.ContainerID
+	20, // 0: troupe.local.LaunchContainer.container_id:type_name -> mesos.v1.ContainerID
+	21, // 1: troupe.local.LaunchContainer.command:type_name -> mesos.v1.CommandInfo
+	22, // 2: troupe.local.LaunchContainer.container:type_name -> mesos.v1.ContainerInfo
+	23, // 3: troupe.local.LaunchContainer.environment:type_name -> mesos.v1.Environment
+	24, // 4: troupe.local.LaunchContainer.resources:type_name -> mesos.v1.Resource
+	18, // 5: troupe.local.LaunchContainer.limits:type_name -> troupe.local.LaunchContainer.LimitsEntry
+	25, // 6: troupe.local.LaunchContainer.framework_id:type_name -> mesos.v1.FrameworkID
+	26, // 7: troupe.local.LaunchContainer.executor_id:type_name -> mesos.v1.ExecutorID
+	27, // 8: troupe.local.LaunchContainer.task_id:type_name -> mesos.v1.TaskID
+	28, // 9: troupe.local.LaunchContainer.labels:type_name -> mesos.v1.Labels
+	20, // 10: troupe.local.ContainerLaunched.container_id:type_name -> mesos.v1.ContainerID
+	29, // 11: troupe.local.ContainerLaunched.network_infos:type_name -> mesos.v1.NetworkInfo
+	30, // 12: troupe.local.ContainerLaunched.cgroup_info:type_name -> mesos.v1.CgroupInfo
+	20, // 13: troupe.local.ContainerLaunchFailed.container_id:type_name -> mesos.v1.ContainerID
+	20, // 14: troupe.local.ContainerTerminated.container_id:type_name -> mesos.v1.ContainerID
+	31, // 15: troupe.local.ContainerTerminated.reasons:type_name -> mesos.v1.TaskStatus.Reason
+	32, // 16: troupe.local.ContainerTerminated.limitation:type_name -> mesos.v1.TaskResourceLimitation
+	20, // 17: troupe.local.KillContainer.container_id:type_name -> mesos.v1.ContainerID
+	20, // 18: troupe.local.DestroyContainer.container_id:type_name -> mesos.v1.ContainerID
+	20, // 19: troupe.local.WaitContainer.container_id:type_name -> mesos.v1.ContainerID
+	20, // 20: troupe.local.UpdateContainer.container_id:type_name -> mesos.v1.ContainerID
+	24, // 21: troupe.local.UpdateContainer.resources:type_name -> mesos.v1.Resource
+	19, // 22: troupe.local.UpdateContainer.limits:type_name -> troupe.local.UpdateContainer.LimitsEntry
+	20, // 23: troupe.local.RecoverContainers.known:type_name -> mesos.v1.ContainerID
 	10, // 24: troupe.local.ContainersRecovered.containers:type_name -> troupe.local.RecoveredContainer
-	19, // 25: troupe.local.RecoveredContainer.container_id:type_name -> mesos.v1.ContainerID
-	28, // 26: troupe.local.RecoveredContainer.network_infos:type_name -> mesos.v1.NetworkInfo
-	29, // 27: troupe.local.RecoveredContainer.cgroup_info:type_name -> mesos.v1.CgroupInfo
+	20, // 25: troupe.local.RecoveredContainer.container_id:type_name -> mesos.v1.ContainerID
+	29, // 26: troupe.local.RecoveredContainer.network_infos:type_name -> mesos.v1.NetworkInfo
+	30, // 27: troupe.local.RecoveredContainer.cgroup_info:type_name -> mesos.v1.CgroupInfo
 	12, // 28: troupe.local.NestedSandboxes.ended:type_name -> troupe.local.EndedSandbox
-	19, // 29: troupe.local.RunCheck.container_id:type_name -> mesos.v1.ContainerID
-	20, // 30: troupe.local.RunCheck.command:type_name -> mesos.v1.CommandInfo
+	20, // 29: troupe.local.RunCheck.container_id:type_name -> mesos.v1.ContainerID
+	21, // 30: troupe.local.RunCheck.command:type_name -> mesos.v1.CommandInfo
 	14, // 31: troupe.local.RunCheck.http:type_name -> troupe.local.HTTPProbe
 	15, // 32: troupe.local.RunCheck.tcp:type_name -> troupe.local.TCPProbe
-	22, // 33: troupe.local.RunCheck.environment:type_name -> mesos.v1.Environment
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	23, // 33: troupe.local.RunCheck.environment:type_name -> mesos.v1.Environment
+	17, // 34: troupe.local.CheckCompleted.image_settings:type_name -> troupe.local.ImageCheckSettings
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_local_containers_proto_init() }
@@ -1535,7 +1612,7 @@ func file_local_containers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_containers_proto_rawDesc), len(file_local_containers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -60,5 +60,15 @@ const ImageLabel = "troupe.image"
 // CheckOriginLabel is the label of a task that contains HTTPProbe.Origin for its health check.
 const CheckOriginLabel = "troupe.check_origin"
 
+// Labels of a task whose health check follows the rules of Docker. The task is unhealthy only after CheckRetriesLabel consecutive failures.
+// Until it is healthy, the pause between checks is at most CheckStartIntervalLabel, such as 5s.
+const (
+	CheckRetriesLabel       = "TROUPE_CHECK_RETRIES"
+	CheckStartIntervalLabel = "TROUPE_CHECK_START_INTERVAL"
+)
+
+// RetryingLabel marks the status of a failed health check after which the task still counts as healthy, because retries are left.
+const RetryingLabel = "troupe.retrying"
+
 // FiltersLabel is the label of a task whose filters get time to finish after its command has exited. See framework.AwaitFilters.
 const FiltersLabel = "TROUPE_AWAIT_FILTERS"

@@ -563,6 +563,8 @@ type AppRecord struct {
 	NeverHealthy *bool `protobuf:"varint,25,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
 	// Instances of the running version that have failed, and are not replaced.
 	Abandoned *int32 `protobuf:"varint,26,opt,name=abandoned" json:"abandoned,omitempty"`
+	// Failed instances of the running version that were replaced, if the label TROUPE_RETRIES limits them.
+	Retried *int32 `protobuf:"varint,44,opt,name=retried" json:"retried,omitempty"`
 	// Earlier versions that run only once, and whose instances had all finished. A rollback doesn't repeat them.
 	Completed []string `protobuf:"bytes,27,rep,name=completed" json:"completed,omitempty"`
 	// Absent until the first deployment has reached the app, and in records up to version 0.3.0.
@@ -743,6 +745,13 @@ func (x *AppRecord) GetAbandoned() int32 {
 	return 0
 }
 
+func (x *AppRecord) GetRetried() int32 {
+	if x != nil && x.Retried != nil {
+		return *x.Retried
+	}
+	return 0
+}
+
 func (x *AppRecord) GetCompleted() []string {
 	if x != nil {
 		return x.Completed
@@ -884,7 +893,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x84\b\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x9e\b\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -905,7 +914,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x0ecomplete_since\x18J \x01(\tR\rcompleteSince\x12\x1a\n" +
 	"\bfinished\x18\x18 \x01(\x05R\bfinished\x12#\n" +
 	"\rnever_healthy\x18\x19 \x01(\bR\fneverHealthy\x12\x1c\n" +
-	"\tabandoned\x18\x1a \x01(\x05R\tabandoned\x12\x1c\n" +
+	"\tabandoned\x18\x1a \x01(\x05R\tabandoned\x12\x18\n" +
+	"\aretried\x18, \x01(\x05R\aretried\x12\x1c\n" +
 	"\tcompleted\x18\x1b \x03(\tR\tcompleted\x128\n" +
 	"\arollout\x18L \x01(\v2\x1e.troupe.marathon.RolloutRecordR\arollout\x12!\n" +
 	"\fby_operation\x18M \x01(\bR\vbyOperation\x1a:\n" +

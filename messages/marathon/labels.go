@@ -1,6 +1,9 @@
 package marathon
 
-import "github.com/troupe-project/troupe/messages/resources"
+import (
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/resources"
+)
 
 // The labels of apps that have an effect in Troupe. AppLabels describes them.
 const (
@@ -55,8 +58,10 @@ func AppLabels() []AppLabel {
 		{PublishedPortsLabel, byUserOrCompose, "lists the service ports at which clients expect the app, with commas"},
 		{ComposeLabel, byUserOrCompose, "marks a service of a Compose file, and contains the version of the rules for it"},
 		{resources.RulesLabel, byUserOrCompose, "is mesos, docker or docker-padded, and selects the rules for limits of CPUs and memory"},
+		{local.CheckRetriesLabel, byUserOrCompose, "is the number of failures in a row after which the agent's health check makes an instance unhealthy"},
+		{local.CheckStartIntervalLabel, byUserOrCompose, "is the longest pause between such checks until the instance is healthy, such as 5s"},
 		{StartAfterLabel, byCompose, "lists the dependencies that only have to be started, not ready, with commas"},
-		{RetriesLabel, byCompose, "is how often a failed release is launched again; with 0 and " + RestartLabel + "=on-failure, a failed instance is not replaced"},
+		{RetriesLabel, byCompose, "is how often a failed release is launched again, or a failed instance with " + RestartLabel + "=on-failure"},
 		{OptionalLabel, byCompose, "is true if a deployment continues after the release has failed"},
 		{EntrypointArgsLabel, byCompose, "is the number of arguments that belong to the entrypoint, which one-off commands keep"},
 		{ProfilesLabel, byCompose, "lists the profiles of the service, with commas"},

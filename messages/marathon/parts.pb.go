@@ -1731,7 +1731,9 @@ type Volume struct {
 	// Mode of the file, in octal. Without it, 0444 for content and 0400 for a secret. Example: "0555"
 	Permissions *string `protobuf:"bytes,32,opt,name=permissions" json:"permissions,omitempty"`
 	// Pushed image, named by its digest, that is mounted with the mode RO. troupe apply sets it for the files of a Compose project.
-	Image         *string `protobuf:"bytes,33,opt,name=image" json:"image,omitempty"`
+	Image *string `protobuf:"bytes,33,opt,name=image" json:"image,omitempty"`
+	// Numbers of the file's user and group. Without it, the file belongs to the container's user. Example: "1000:1000"
+	Owner         *string `protobuf:"bytes,34,opt,name=owner" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1832,6 +1834,13 @@ func (x *Volume) GetPermissions() string {
 func (x *Volume) GetImage() string {
 	if x != nil && x.Image != nil {
 		return *x.Image
+	}
+	return ""
+}
+
+func (x *Volume) GetOwner() string {
+	if x != nil && x.Owner != nil {
+		return *x.Owner
 	}
 	return ""
 }
@@ -2545,7 +2554,7 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\aprivate\x18\t \x01(\bR\aprivate\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe4\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfa\x02\n" +
 	"\x06Volume\x12%\n" +
 	"\x0econtainer_path\x18\x01 \x01(\tR\rcontainerPath\x12\x1b\n" +
 	"\thost_path\x18\x02 \x01(\tR\bhostPath\x12\x12\n" +
@@ -2558,7 +2567,8 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\acontent\x18\x1e \x01(\tR\acontent\x12\x12\n" +
 	"\x04file\x18\x1f \x01(\tR\x04file\x12 \n" +
 	"\vpermissions\x18  \x01(\tR\vpermissions\x12\x14\n" +
-	"\x05image\x18! \x01(\tR\x05imageJ\x04\b\x04\x10\a\"\xd7\x02\n" +
+	"\x05image\x18! \x01(\tR\x05image\x12\x14\n" +
+	"\x05owner\x18\" \x01(\tR\x05ownerJ\x04\b\x04\x10\a\"\xd7\x02\n" +
 	"\x10PersistentVolume\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x19\n" +

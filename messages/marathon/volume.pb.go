@@ -252,7 +252,9 @@ type VolumeRecord struct {
 	// Why the last move of this generation has failed; cleared by the next one.
 	MoveFailure string `protobuf:"bytes,51,opt,name=move_failure,json=moveFailure" json:"move_failure,omitempty"`
 	// A framework has asked for this name, so it keeps its single writer. Later generations inherit this.
-	Requested     bool `protobuf:"varint,40,opt,name=requested" json:"requested,omitempty"`
+	Requested bool `protobuf:"varint,40,opt,name=requested" json:"requested,omitempty"`
+	// See ChangeVolume. Later generations inherit it.
+	SourceDigest  string `protobuf:"bytes,44,opt,name=source_digest,json=sourceDigest" json:"source_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -497,6 +499,13 @@ func (x *VolumeRecord) GetRequested() bool {
 	return false
 }
 
+func (x *VolumeRecord) GetSourceDigest() string {
+	if x != nil {
+		return x.SourceDigest
+	}
+	return ""
+}
+
 type VolumeMove struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The same for all volumes that switch together.
@@ -669,7 +678,9 @@ type VolumeStatus struct {
 	// Only for the current generation, during a move and after a failed one.
 	Move *VolumeMoveStatus `protobuf:"bytes,50,opt,name=move" json:"move,omitempty"`
 	// The member may lack data, because another one was healthy after it.
-	Behind        bool `protobuf:"varint,40,opt,name=behind" json:"behind,omitempty"`
+	Behind bool `protobuf:"varint,40,opt,name=behind" json:"behind,omitempty"`
+	// See ChangeVolume. Only for callers who may read its files.
+	SourceDigest  string `protobuf:"bytes,44,opt,name=source_digest,json=sourceDigest" json:"source_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -858,6 +869,13 @@ func (x *VolumeStatus) GetBehind() bool {
 	return false
 }
 
+func (x *VolumeStatus) GetSourceDigest() string {
+	if x != nil {
+		return x.SourceDigest
+	}
+	return ""
+}
+
 // Response: VolumesFound, ordered by name and generation.
 type FindVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -978,7 +996,9 @@ type ChangeVolume struct {
 	// For RESTORE with `empty`: a member gives up its data even if the healthy ones aren't a majority.
 	Confirmed bool `protobuf:"varint,40,opt,name=confirmed" json:"confirmed,omitempty"`
 	// For RESTORE without `empty`, and required for the volume of a member: COMMIT also empties the volumes of the other members.
-	WholeSet      bool                    `protobuf:"varint,41,opt,name=whole_set,json=wholeSet" json:"whole_set,omitempty"`
+	WholeSet bool `protobuf:"varint,41,opt,name=whole_set,json=wholeSet" json:"whole_set,omitempty"`
+	// For RESTORE: the SHA-256 of the file of a Compose project that fills it, in hexadecimal.
+	SourceDigest  string                  `protobuf:"bytes,44,opt,name=source_digest,json=sourceDigest" json:"source_digest,omitempty"`
 	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1092,6 +1112,13 @@ func (x *ChangeVolume) GetWholeSet() bool {
 	return false
 }
 
+func (x *ChangeVolume) GetSourceDigest() string {
+	if x != nil {
+		return x.SourceDigest
+	}
+	return ""
+}
+
 func (x *ChangeVolume) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
@@ -1155,7 +1182,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\x92\t\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xb7\t\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1190,7 +1217,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\tconfirmed\x18\x1f \x01(\bR\tconfirmed\x12/\n" +
 	"\x04move\x182 \x01(\v2\x1b.troupe.marathon.VolumeMoveR\x04move\x12!\n" +
 	"\fmove_failure\x183 \x01(\tR\vmoveFailure\x12\x1c\n" +
-	"\trequested\x18( \x01(\bR\trequested\"q\n" +
+	"\trequested\x18( \x01(\bR\trequested\x12#\n" +
+	"\rsource_digest\x18, \x01(\tR\fsourceDigest\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
 	"\aCURRENT\x10\x01\x12\f\n" +
@@ -1214,7 +1242,7 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x01R\x05bytes\x12\x1f\n" +
 	"\vtotal_bytes\x18\x05 \x01(\x01R\n" +
-	"totalBytes\"\x86\x05\n" +
+	"totalBytes\"\xab\x05\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1243,12 +1271,13 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\vmember_name\x18\x14 \x01(\tR\n" +
 	"memberName\x125\n" +
 	"\x04move\x182 \x01(\v2!.troupe.marathon.VolumeMoveStatusR\x04move\x12\x16\n" +
-	"\x06behind\x18( \x01(\bR\x06behind\"K\n" +
+	"\x06behind\x18( \x01(\bR\x06behind\x12#\n" +
+	"\rsource_digest\x18, \x01(\tR\fsourceDigest\"K\n" +
 	"\vFindVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
 	"\fVolumesFound\x127\n" +
-	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xeb\x03\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\x90\x04\n" +
 	"\fChangeVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".troupe.marathon.ChangeVolume.KindR\x04kind\x12\x12\n" +
@@ -1262,7 +1291,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x04with\x18\b \x03(\tR\x04with\x12\x14\n" +
 	"\x05check\x182 \x01(\bR\x05check\x12\x1c\n" +
 	"\tconfirmed\x18( \x01(\bR\tconfirmed\x12\x1b\n" +
-	"\twhole_set\x18) \x01(\bR\bwholeSet\x12,\n" +
+	"\twhole_set\x18) \x01(\bR\bwholeSet\x12#\n" +
+	"\rsource_digest\x18, \x01(\tR\fsourceDigest\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
 	"\n" +
 	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +

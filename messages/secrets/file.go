@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -32,8 +33,8 @@ const (
 type File struct {
 	Secret, Content *string
 	// Path is the field `file`, which `troupe apply` replaces by the content.
-	Path        *string
-	Permissions *string
+	Path               *string
+	Permissions, Owner *string
 }
 
 // IsFile reports whether the volume is a secret or a configuration file.
@@ -54,6 +55,13 @@ func CheckFiles(volumes []File, report func(index int, field string, err error))
 				report(i, "permissions", errors.New("can only be set for a file or a secret"))
 			}
 		}
+		if volume.Owner != nil {
+			if _, err := ParseOwner(*volume.Owner); err != nil {
+				report(i, "owner", err)
+			} else if !volume.IsFile() {
+				report(i, "owner", errors.New("can only be set for a file or a secret"))
+			}
+		}
 		if volume.Content == nil || exceeded {
 			continue
 		}
@@ -72,17 +80,35 @@ func parseMode(text string) (fs.FileMode, error) {
 	return fs.FileMode(mode), nil
 }
 
+// FileOwner is the user and group of a file.
+type FileOwner struct{ UID, GID int }
+
+// ParseOwner parses UID:GID.
+func ParseOwner(text string) (*FileOwner, error) {
+	user, group, _ := strings.Cut(text, ":")
+	uid, userErr := strconv.ParseUint(user, 10, 31)
+	gid, groupErr := strconv.ParseUint(group, 10, 31)
+	if userErr != nil || groupErr != nil {
+		return nil, fmt.Errorf("expected the numbers of a user and a group, such as \"1000:1000\", not '%s'", text)
+	}
+	return &FileOwner{int(uid), int(gid)}, nil
+}
+
 // modesOf returns the values for PermissionsLabel; nil if agents can do without it.
 func modesOf(volumes []File) (modes []string) {
 	for _, volume := range volumes {
 		switch {
 		case !volume.IsFile():
+			continue
 		case volume.Permissions != nil:
 			modes = append(modes, *volume.Permissions)
 		case volume.Secret != nil:
 			modes = append(modes, secretMode)
 		default:
 			modes = append(modes, contentMode)
+		}
+		if volume.Owner != nil {
+			modes[len(modes)-1] += ":" + *volume.Owner
 		}
 	}
 	if !slices.ContainsFunc(modes, func(mode string) bool { return mode != secretMode }) {
@@ -91,18 +117,24 @@ func modesOf(volumes []File) (modes []string) {
 	return modes
 }
 
-// Mode returns the permissions for one of a container's volumes of the type SECRET, according to the task's labels.
-func Mode(labels *mesos.Labels, container *mesos.ContainerInfo, volume *mesos.Volume) (fs.FileMode, error) {
+// Mode returns the permissions for one of a container's volumes of the type SECRET, according to the task's labels. The owner is nil
+// if the file belongs to the container's user.
+func Mode(labels *mesos.Labels, container *mesos.ContainerInfo, volume *mesos.Volume) (mode fs.FileMode, owner *FileOwner, err error) {
 	index := 0
 	for _, earlier := range container.GetVolumes()[:slices.Index(container.GetVolumes(), volume)] {
 		if earlier.GetSource().GetType() == mesos.Volume_Source_SECRET {
 			index++
 		}
 	}
+	entry := secretMode
 	if modes := listOf(labels, PermissionsLabel); index < len(modes) {
-		return parseMode(modes[index])
+		entry = modes[index]
 	}
-	return parseMode(secretMode)
+	permissions, ids, hasOwner := strings.Cut(entry, ":")
+	if mode, err = parseMode(permissions); err == nil && hasOwner {
+		owner, err = ParseOwner(ids)
+	}
+	return mode, owner, err
 }
 
 // Reference returns a secret that the agent resolves.

@@ -15,7 +15,8 @@ const (
 	GroupLabel = "troupe.group"
 	// UsesLabel lists the names of the secrets that the definition refers to, comma-separated.
 	UsesLabel = "troupe.secrets"
-	// PermissionsLabel lists the octal modes of the volumes of the type SECRET, in their order, comma-separated.
+	// PermissionsLabel lists the octal modes of the volumes of the type SECRET, in their order, comma-separated. A file with an owner
+	// has MODE:UID:GID.
 	PermissionsLabel = "troupe.permissions"
 
 	confinedLabel = "troupe.confined" // rights.ConfinedLabel, whose package imports this one

@@ -40,6 +40,9 @@ var Features = []Feature{
 	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
 	imageVolumes,
 	{6, "checks for the primary", "primary", Servers | Agents},
+	fileOwners,
+	{7, "domain names without a Docker engine", "container.docker.parameters.key=domainname", PreferredAgents},
+	{7, "OOM scores without a Docker engine", "container.docker.parameters.key=oom-score-adj", PreferredAgents},
 	SplitRecords,
 	PausedJobs,
 	HostPathSnapshots,
@@ -67,13 +70,16 @@ var JobPaths = []string{"environmentVariables.secret", "container.volumes.secret
 // jobFeatures contains jobFields once for each of its paths, and the features of pushed images.
 var jobFeatures = slices.Concat(jobFields.at(append([]string{
 	"container.volumes.content", "container.volumes.file", "container.volumes.persistent.name", "confined=true",
-}, JobPaths...)), pushedImages.at([]string{"container.image=troupe.internal/*"}), []Feature{imageVolumes})
+}, JobPaths...)), pushedImages.at([]string{"container.image=troupe.internal/*"}), []Feature{imageVolumes, fileOwners})
 
 // pushedImages are the images that the masters store, and the definitions that name them.
 var pushedImages = Feature{3, "pushed images", "container.docker.image=troupe.internal/*", Servers | Agents}
 
 // imageVolumes are the volumes of apps and jobs that mount a pushed image.
 var imageVolumes = Feature{6, "images as volumes", "container.volumes.image", Servers | Agents}
+
+// fileOwners are the users and groups of the secrets and configuration files of apps and jobs.
+var fileOwners = Feature{7, "owners of files", "container.volumes.owner", Servers | Agents}
 
 // Feature is a field, command or kind of stored entry that requires upgraded nodes.
 type Feature struct {

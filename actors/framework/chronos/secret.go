@@ -29,7 +29,7 @@ func scopeLabels(job *pb.Job) *mesos.Labels {
 // filesOf returns one element for each volume of a job.
 func filesOf(job *pb.Job) (files []secrets.File) {
 	for _, v := range job.GetContainer().GetVolumes() {
-		files = append(files, secrets.File{Secret: v.Secret, Content: v.Content, Path: v.File, Permissions: v.Permissions})
+		files = append(files, secrets.File{Secret: v.Secret, Content: v.Content, Path: v.File, Permissions: v.Permissions, Owner: v.Owner})
 	}
 	return files
 }

@@ -39,7 +39,7 @@ var fieldTable = map[string]string{
 	"shell":          `argv? shell`,
 	"upgrade":        `maximumOverCapacity minimumHealthCapacity + canary`,
 	"versionInfo":    `lastConfigChangeAt lastScalingAt`,
-	"volume":         `containerPath external:external hostPath mode persistent:persistent secret + content file image permissions`,
+	"volume":         `containerPath external:external hostPath mode persistent:persistent secret + content file image owner permissions`,
 	"healthCheck": `command:command delaySeconds gracePeriodSeconds ignoreHttp1xx intervalSeconds ipProtocol maxConsecutiveFailures path port
 		portIndex protocol timeoutSeconds + portName`,
 

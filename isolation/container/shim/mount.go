@@ -13,8 +13,8 @@ import (
 const (
 	// Symlink replaces Target with a symbolic link to Source. Nothing is mounted.
 	Symlink = "symlink"
-	// Secret mounts a file in memory that belongs to the container's user. Source is its content in hexadecimal, and
-	// Options its mode in octal; empty: 400.
+	// Secret mounts a file in memory. Source is its content in hexadecimal, and Options is MODE or MODE:UID:GID. The mode is octal;
+	// empty: 400. By default, the file belongs to the container's user.
 	Secret = "secret"
 	// Overlay mounts an overlay at the directory Source, like Spec.Overlay, and then binds it to Target.
 	Overlay = "overlay"
@@ -270,21 +270,22 @@ func (s *Spec) mountSecret(m Mount) error {
 		return err
 	}
 	const name = "secret"
-	mode := uint32(0)
-	for _, digit := range []byte(m.Options) {
-		mode = mode<<3 | uint32(digit-'0')
-	}
+	permissions, owner := cut(m.Options, ':')
+	mode, _ := plain.ParseUint(permissions, 8)
 	if m.Options == "" {
 		mode = 0o400
 	}
 	err = inDirectory(s.Directory, func() error {
-		file, err := syscall.Open(name, syscall.O_CREAT|syscall.O_EXCL|syscall.O_WRONLY|syscall.O_CLOEXEC, mode&0o777)
+		file, err := syscall.Open(name, syscall.O_CREAT|syscall.O_EXCL|syscall.O_WRONLY|syscall.O_CLOEXEC, uint32(mode)&0o777)
 		if err != nil {
 			return err
 		}
 		defer syscall.Close(file)
 		if err := writeAll(file, content); err != nil {
 			return err
+		}
+		if owner != "" {
+			return chownFile(file, owner)
 		}
 		if s.SwitchUser {
 			return syscall.Fchown(file, int(s.UID), int(s.GID))
@@ -298,6 +299,20 @@ func (s *Spec) mountSecret(m Mount) error {
 		err = left
 	}
 	return err
+}
+
+// chownFile gives a file to UID:GID.
+func chownFile(file int, owner string) error {
+	user, group := cut(owner, ':')
+	uid, err := plain.ParseUint(user, 10)
+	if err != nil {
+		return err
+	}
+	gid, err := plain.ParseUint(group, 10)
+	if err != nil {
+		return err
+	}
+	return syscall.Fchown(file, int(uid), int(gid))
 }
 
 func (s *Spec) mountOne(m Mount) error {

@@ -63,7 +63,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.Canary":           {allowed: "instances promoteAfterSeconds"},
 	"troupe.marathon.Release":          {allowed: "cmd args timeoutSeconds"},
 	"troupe.marathon.VersionInfo":      {allowed: "lastScalingAt lastConfigChangeAt appliedInstances"},
-	"troupe.marathon.Volume":           {allowed: "containerPath hostPath mode persistent secret content file permissions image", excluded: "external"},
+	"troupe.marathon.Volume":           {allowed: "containerPath hostPath mode persistent secret content file permissions owner image", excluded: "external"},
 	"troupe.marathon.HealthCheck": {
 		allowed: `protocol path portIndex portName command gracePeriodSeconds intervalSeconds timeoutSeconds maxConsecutiveFailures
 			delaySeconds ignoreHttp1xx ipProtocol`,
@@ -85,6 +85,6 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.chronos.NetworkInfo":      {allowed: "name protocol labels", excluded: "portMappings"},
 	"troupe.chronos.Parameter":        {allowed: "key value"},
 	"troupe.chronos.Variable":         {allowed: "name value secret"},
-	"troupe.chronos.Volume":           {allowed: "hostPath containerPath mode persistent secret content file permissions image", excluded: "external"},
+	"troupe.chronos.Volume":           {allowed: "hostPath containerPath mode persistent secret content file permissions owner image", excluded: "external"},
 	"troupe.chronos.PersistentVolume": {allowed: "name"},
 }

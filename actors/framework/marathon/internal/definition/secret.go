@@ -33,7 +33,7 @@ func AppFiles(a *pb.App) (files []secrets.File) {
 }
 
 func appFile(v *pb.Volume) secrets.File {
-	return secrets.File{Secret: v.Secret, Content: v.Content, Path: v.File, Permissions: v.Permissions}
+	return secrets.File{Secret: v.Secret, Content: v.Content, Path: v.File, Permissions: v.Permissions, Owner: v.Owner}
 }
 
 func podFile(v *pb.PodVolume) secrets.File {
