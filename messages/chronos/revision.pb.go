@@ -42,7 +42,9 @@ type RevisionRecord struct {
 	// Why the commit couldn't change a job, by its name.
 	Refusals map[string]string `protobuf:"bytes,10,rep,name=refusals" json:"refusals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Since when the master hasn't listed the revision, in milliseconds since 1970; 0 while it does.
-	Unlisted      int64 `protobuf:"varint,11,opt,name=unlisted" json:"unlisted,omitempty"`
+	Unlisted int64 `protobuf:"varint,11,opt,name=unlisted" json:"unlisted,omitempty"`
+	// See PrepareRevision.
+	ForSteps      bool `protobuf:"varint,12,opt,name=for_steps,json=forSteps" json:"for_steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +156,13 @@ func (x *RevisionRecord) GetUnlisted() int64 {
 	return 0
 }
 
+func (x *RevisionRecord) GetForSteps() bool {
+	if x != nil {
+		return x.ForSteps
+	}
+	return false
+}
+
 // Stores the jobs of a revision, without changing any job. Response: RevisionPrepared.
 type PrepareRevision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -165,7 +174,9 @@ type PrepareRevision struct {
 	// For a rollback: the key of a committed revision, whose jobs replace `jobs`.
 	Restores string `protobuf:"bytes,5,opt,name=restores" json:"restores,omitempty"`
 	// The rollback skips no job.
-	Force         bool          `protobuf:"varint,6,opt,name=force" json:"force,omitempty"`
+	Force bool `protobuf:"varint,6,opt,name=force" json:"force,omitempty"`
+	// The jobs belong to no project, and can be in any group. Each changes with its own step of an operation; the client chooses the key.
+	ForSteps      bool          `protobuf:"varint,7,opt,name=for_steps,json=forSteps" json:"for_steps,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -239,6 +250,13 @@ func (x *PrepareRevision) GetRestores() string {
 func (x *PrepareRevision) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *PrepareRevision) GetForSteps() bool {
+	if x != nil {
+		return x.ForSteps
 	}
 	return false
 }
@@ -439,7 +457,7 @@ var File_chronos_revision_proto protoreflect.FileDescriptor
 
 const file_chronos_revision_proto_rawDesc = "" +
 	"\n" +
-	"\x16chronos/revision.proto\x12\x0etroupe.chronos\x1a\x12chronos/call.proto\x1a\x11chronos/job.proto\x1a\x12local/rights.proto\"\xb8\x03\n" +
+	"\x16chronos/revision.proto\x12\x0etroupe.chronos\x1a\x12chronos/call.proto\x1a\x11chronos/job.proto\x1a\x12local/rights.proto\"\xd5\x03\n" +
 	"\x0eRevisionRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x10\n" +
@@ -454,17 +472,19 @@ const file_chronos_revision_proto_rawDesc = "" +
 	"\tcommitted\x18\t \x01(\bR\tcommitted\x12H\n" +
 	"\brefusals\x18\n" +
 	" \x03(\v2,.troupe.chronos.RevisionRecord.RefusalsEntryR\brefusals\x12\x1a\n" +
-	"\bunlisted\x18\v \x01(\x03R\bunlisted\x1a;\n" +
+	"\bunlisted\x18\v \x01(\x03R\bunlisted\x12\x1b\n" +
+	"\tfor_steps\x18\f \x01(\bR\bforSteps\x1a;\n" +
 	"\rRefusalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xda\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf7\x01\n" +
 	"\x0fPrepareRevision\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12'\n" +
 	"\x04jobs\x18\x03 \x03(\v2\x13.troupe.chronos.JobR\x04jobs\x12\x16\n" +
 	"\x06remove\x18\x04 \x03(\tR\x06remove\x12\x1a\n" +
 	"\brestores\x18\x05 \x01(\tR\brestores\x12\x14\n" +
-	"\x05force\x18\x06 \x01(\bR\x05force\x12,\n" +
+	"\x05force\x18\x06 \x01(\bR\x05force\x12\x1b\n" +
+	"\tfor_steps\x18\a \x01(\bR\bforSteps\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xcd\x01\n" +
 	"\x10RevisionPrepared\x124\n" +
 	"\achanges\x18\x01 \x03(\v2\x1a.troupe.chronos.PlannedJobR\achanges\x12G\n" +

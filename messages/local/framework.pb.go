@@ -9,6 +9,7 @@ package local
 import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	scheduler "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	references "github.com/troupe-project/troupe/messages/references"
 	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -715,6 +716,51 @@ func (*RevisionsDue) Descriptor() ([]byte, []int) {
 	return file_local_framework_proto_rawDescGZIP(), []int{13}
 }
 
+// Reports a step that the master's gateway has taken, with its result. No response.
+type StepTaken struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          *references.Step       `protobuf:"bytes,1,opt,name=step" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepTaken) Reset() {
+	*x = StepTaken{}
+	mi := &file_local_framework_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepTaken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepTaken) ProtoMessage() {}
+
+func (x *StepTaken) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepTaken.ProtoReflect.Descriptor instead.
+func (*StepTaken) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *StepTaken) GetStep() *references.Step {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
 // A wire.WatchRevisions that has arrived at the master over HTTP. Response: wire.RevisionsChanged.
 type HandleWatchRevisions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -727,7 +773,7 @@ type HandleWatchRevisions struct {
 
 func (x *HandleWatchRevisions) Reset() {
 	*x = HandleWatchRevisions{}
-	mi := &file_local_framework_proto_msgTypes[14]
+	mi := &file_local_framework_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +785,7 @@ func (x *HandleWatchRevisions) String() string {
 func (*HandleWatchRevisions) ProtoMessage() {}
 
 func (x *HandleWatchRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[14]
+	mi := &file_local_framework_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +798,7 @@ func (x *HandleWatchRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandleWatchRevisions.ProtoReflect.Descriptor instead.
 func (*HandleWatchRevisions) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{14}
+	return file_local_framework_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *HandleWatchRevisions) GetRequest() *wire.WatchRevisions {
@@ -780,7 +826,7 @@ var File_local_framework_proto protoreflect.FileDescriptor
 
 const file_local_framework_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\"\x9c\x03\n" +
+	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x1breferences/references.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\"\x9c\x03\n" +
 	"\x0fFrameworkConfig\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12)\n" +
 	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12Q\n" +
@@ -818,7 +864,9 @@ const file_local_framework_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x1e.troupe.wire.PublishReferencesR\arequest\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
 	"\tstream_id\x18\x03 \x01(\tR\bstreamId\"\x0e\n" +
-	"\fRevisionsDue\"\x88\x01\n" +
+	"\fRevisionsDue\"8\n" +
+	"\tStepTaken\x12+\n" +
+	"\x04step\x18\x01 \x01(\v2\x17.troupe.references.StepR\x04step\"\x88\x01\n" +
 	"\x14HandleWatchRevisions\x125\n" +
 	"\arequest\x18\x01 \x01(\v2\x1b.troupe.wire.WatchRevisionsR\arequest\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
@@ -836,7 +884,7 @@ func file_local_framework_proto_rawDescGZIP() []byte {
 	return file_local_framework_proto_rawDescData
 }
 
-var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_local_framework_proto_goTypes = []any{
 	(*FrameworkConfig)(nil),            // 0: troupe.local.FrameworkConfig
 	(*FrameworkWaiting)(nil),           // 1: troupe.local.FrameworkWaiting
@@ -852,24 +900,27 @@ var file_local_framework_proto_goTypes = []any{
 	(*HandleStopMembers)(nil),          // 11: troupe.local.HandleStopMembers
 	(*HandlePublishReferences)(nil),    // 12: troupe.local.HandlePublishReferences
 	(*RevisionsDue)(nil),               // 13: troupe.local.RevisionsDue
-	(*HandleWatchRevisions)(nil),       // 14: troupe.local.HandleWatchRevisions
-	(*v1.FrameworkInfo)(nil),           // 15: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil), // 16: mesos.v1.scheduler.OfferConstraints
-	(*wire.StopMembers)(nil),           // 17: troupe.wire.StopMembers
-	(*wire.PublishReferences)(nil),     // 18: troupe.wire.PublishReferences
-	(*wire.WatchRevisions)(nil),        // 19: troupe.wire.WatchRevisions
+	(*StepTaken)(nil),                  // 14: troupe.local.StepTaken
+	(*HandleWatchRevisions)(nil),       // 15: troupe.local.HandleWatchRevisions
+	(*v1.FrameworkInfo)(nil),           // 16: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil), // 17: mesos.v1.scheduler.OfferConstraints
+	(*wire.StopMembers)(nil),           // 18: troupe.wire.StopMembers
+	(*wire.PublishReferences)(nil),     // 19: troupe.wire.PublishReferences
+	(*references.Step)(nil),            // 20: troupe.references.Step
+	(*wire.WatchRevisions)(nil),        // 21: troupe.wire.WatchRevisions
 }
 var file_local_framework_proto_depIdxs = []int32{
-	15, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
-	16, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	17, // 2: troupe.local.HandleStopMembers.request:type_name -> troupe.wire.StopMembers
-	18, // 3: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
-	19, // 4: troupe.local.HandleWatchRevisions.request:type_name -> troupe.wire.WatchRevisions
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	16, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
+	17, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	18, // 2: troupe.local.HandleStopMembers.request:type_name -> troupe.wire.StopMembers
+	19, // 3: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
+	20, // 4: troupe.local.StepTaken.step:type_name -> troupe.references.Step
+	21, // 5: troupe.local.HandleWatchRevisions.request:type_name -> troupe.wire.WatchRevisions
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_local_framework_proto_init() }
@@ -883,7 +934,7 @@ func file_local_framework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_framework_proto_rawDesc), len(file_local_framework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,6 +9,7 @@ package marathon
 import (
 	consequence "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
+	references "github.com/troupe-project/troupe/messages/references"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -39,6 +40,8 @@ const (
 	StartOperation_ROLLBACK StartOperation_Kind = 5
 	// Promotes the canaries of the one app in `apps`.
 	StartOperation_PROMOTE StartOperation_Kind = 6
+	// Deletes `group` with its apps, pods, jobs and revisions.
+	StartOperation_DELETE StartOperation_Kind = 7
 )
 
 // Enum value maps for StartOperation_Kind.
@@ -51,6 +54,7 @@ var (
 		4: "RESTART",
 		5: "ROLLBACK",
 		6: "PROMOTE",
+		7: "DELETE",
 	}
 	StartOperation_Kind_value = map[string]int32{
 		"APPLY":    0,
@@ -60,6 +64,7 @@ var (
 		"RESTART":  4,
 		"ROLLBACK": 5,
 		"PROMOTE":  6,
+		"DELETE":   7,
 	}
 )
 
@@ -88,6 +93,125 @@ func (x StartOperation_Kind) Number() protoreflect.EnumNumber {
 // Deprecated: Use StartOperation_Kind.Descriptor instead.
 func (StartOperation_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_marathon_operation_proto_rawDescGZIP(), []int{0, 0}
+}
+
+type OperationStep_When int32
+
+const (
+	// After all parts, if those with `apps` have succeeded. Canaries must have been promoted.
+	OperationStep_SUCCESS OperationStep_When = 0
+	// After all parts, if one with `apps` hasn't succeeded.
+	OperationStep_FAILURE OperationStep_When = 1
+	// After all parts and all earlier steps have succeeded.
+	OperationStep_LAST OperationStep_When = 2
+	// Before all parts, which begin only if it succeeds.
+	OperationStep_FIRST OperationStep_When = 3
+	// When the operation starts.
+	OperationStep_START OperationStep_When = 4
+)
+
+// Enum value maps for OperationStep_When.
+var (
+	OperationStep_When_name = map[int32]string{
+		0: "SUCCESS",
+		1: "FAILURE",
+		2: "LAST",
+		3: "FIRST",
+		4: "START",
+	}
+	OperationStep_When_value = map[string]int32{
+		"SUCCESS": 0,
+		"FAILURE": 1,
+		"LAST":    2,
+		"FIRST":   3,
+		"START":   4,
+	}
+)
+
+func (x OperationStep_When) Enum() *OperationStep_When {
+	p := new(OperationStep_When)
+	*p = x
+	return p
+}
+
+func (x OperationStep_When) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OperationStep_When) Descriptor() protoreflect.EnumDescriptor {
+	return file_marathon_operation_proto_enumTypes[1].Descriptor()
+}
+
+func (OperationStep_When) Type() protoreflect.EnumType {
+	return &file_marathon_operation_proto_enumTypes[1]
+}
+
+func (x OperationStep_When) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OperationStep_When.Descriptor instead.
+func (OperationStep_When) EnumDescriptor() ([]byte, []int) {
+	return file_marathon_operation_proto_rawDescGZIP(), []int{7, 0}
+}
+
+type OperationStep_State int32
+
+const (
+	OperationStep_WAITING OperationStep_State = 0
+	// Another server has to take it.
+	OperationStep_DUE OperationStep_State = 1
+	// The other states are final.
+	OperationStep_SUCCEEDED OperationStep_State = 2
+	// See the refusal in its result.
+	OperationStep_FAILED OperationStep_State = 3
+	// See `failure`.
+	OperationStep_SKIPPED OperationStep_State = 4
+)
+
+// Enum value maps for OperationStep_State.
+var (
+	OperationStep_State_name = map[int32]string{
+		0: "WAITING",
+		1: "DUE",
+		2: "SUCCEEDED",
+		3: "FAILED",
+		4: "SKIPPED",
+	}
+	OperationStep_State_value = map[string]int32{
+		"WAITING":   0,
+		"DUE":       1,
+		"SUCCEEDED": 2,
+		"FAILED":    3,
+		"SKIPPED":   4,
+	}
+)
+
+func (x OperationStep_State) Enum() *OperationStep_State {
+	p := new(OperationStep_State)
+	*p = x
+	return p
+}
+
+func (x OperationStep_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OperationStep_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_marathon_operation_proto_enumTypes[2].Descriptor()
+}
+
+func (OperationStep_State) Type() protoreflect.EnumType {
+	return &file_marathon_operation_proto_enumTypes[2]
+}
+
+func (x OperationStep_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OperationStep_State.Descriptor instead.
+func (OperationStep_State) EnumDescriptor() ([]byte, []int) {
+	return file_marathon_operation_proto_rawDescGZIP(), []int{7, 1}
 }
 
 type Note_Kind int32
@@ -138,11 +262,11 @@ func (x Note_Kind) String() string {
 }
 
 func (Note_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[1].Descriptor()
+	return file_marathon_operation_proto_enumTypes[3].Descriptor()
 }
 
 func (Note_Kind) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[1]
+	return &file_marathon_operation_proto_enumTypes[3]
 }
 
 func (x Note_Kind) Number() protoreflect.EnumNumber {
@@ -151,7 +275,7 @@ func (x Note_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Note_Kind.Descriptor instead.
 func (Note_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{7, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type Part_State int32
@@ -207,11 +331,11 @@ func (x Part_State) String() string {
 }
 
 func (Part_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[2].Descriptor()
+	return file_marathon_operation_proto_enumTypes[4].Descriptor()
 }
 
 func (Part_State) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[2]
+	return &file_marathon_operation_proto_enumTypes[4]
 }
 
 func (x Part_State) Number() protoreflect.EnumNumber {
@@ -220,7 +344,7 @@ func (x Part_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Part_State.Descriptor instead.
 func (Part_State) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{8, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type GatedDeployment_Gate int32
@@ -256,11 +380,11 @@ func (x GatedDeployment_Gate) String() string {
 }
 
 func (GatedDeployment_Gate) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[3].Descriptor()
+	return file_marathon_operation_proto_enumTypes[5].Descriptor()
 }
 
 func (GatedDeployment_Gate) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[3]
+	return &file_marathon_operation_proto_enumTypes[5]
 }
 
 func (x GatedDeployment_Gate) Number() protoreflect.EnumNumber {
@@ -269,7 +393,7 @@ func (x GatedDeployment_Gate) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GatedDeployment_Gate.Descriptor instead.
 func (GatedDeployment_Gate) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{9, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type Hold_Kind int32
@@ -303,11 +427,11 @@ func (x Hold_Kind) String() string {
 }
 
 func (Hold_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[4].Descriptor()
+	return file_marathon_operation_proto_enumTypes[6].Descriptor()
 }
 
 func (Hold_Kind) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[4]
+	return &file_marathon_operation_proto_enumTypes[6]
 }
 
 func (x Hold_Kind) Number() protoreflect.EnumNumber {
@@ -316,7 +440,7 @@ func (x Hold_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Hold_Kind.Descriptor instead.
 func (Hold_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{10, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type Failure_Kind int32
@@ -377,11 +501,11 @@ func (x Failure_Kind) String() string {
 }
 
 func (Failure_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[5].Descriptor()
+	return file_marathon_operation_proto_enumTypes[7].Descriptor()
 }
 
 func (Failure_Kind) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[5]
+	return &file_marathon_operation_proto_enumTypes[7]
 }
 
 func (x Failure_Kind) Number() protoreflect.EnumNumber {
@@ -390,7 +514,7 @@ func (x Failure_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Kind.Descriptor instead.
 func (Failure_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{11, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type Target_Goal int32
@@ -432,11 +556,11 @@ func (x Target_Goal) String() string {
 }
 
 func (Target_Goal) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[6].Descriptor()
+	return file_marathon_operation_proto_enumTypes[8].Descriptor()
 }
 
 func (Target_Goal) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[6]
+	return &file_marathon_operation_proto_enumTypes[8]
 }
 
 func (x Target_Goal) Number() protoreflect.EnumNumber {
@@ -445,7 +569,7 @@ func (x Target_Goal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Target_Goal.Descriptor instead.
 func (Target_Goal) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{12, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{13, 0}
 }
 
 // Why a rollback includes the app.
@@ -499,11 +623,11 @@ func (x Target_Reason) String() string {
 }
 
 func (Target_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[7].Descriptor()
+	return file_marathon_operation_proto_enumTypes[9].Descriptor()
 }
 
 func (Target_Reason) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[7]
+	return &file_marathon_operation_proto_enumTypes[9]
 }
 
 func (x Target_Reason) Number() protoreflect.EnumNumber {
@@ -512,7 +636,7 @@ func (x Target_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Target_Reason.Descriptor instead.
 func (Target_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{12, 1}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{13, 1}
 }
 
 // Response: OperationsFound, after the first deployments have begun; Refused if nothing was changed.
@@ -541,7 +665,11 @@ type StartOperation struct {
 	// For RESTART; see AppChange.together.
 	Together bool `protobuf:"varint,13,opt,name=together" json:"together,omitempty"`
 	// For APPLY: the operation starts this revision of a project.
-	Revision      *RevisionRequest        `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
+	Revision *RevisionRequest `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
+	// For APPLY. Marathon adds the steps for the jobs of `group` itself.
+	Steps []*OperationStep `protobuf:"bytes,30,rep,name=steps" json:"steps,omitempty"`
+	// Only checks the request, also for deployments that are in the way of its later parts. The response has no operation.
+	DryRun        bool                    `protobuf:"varint,31,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
 	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -674,6 +802,20 @@ func (x *StartOperation) GetRevision() *RevisionRequest {
 		return x.Revision
 	}
 	return nil
+}
+
+func (x *StartOperation) GetSteps() []*OperationStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *StartOperation) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 func (x *StartOperation) GetCaller() *local.Caller {
@@ -954,7 +1096,9 @@ type Operation struct {
 	// The apps that uncommitted revisions have changed before this one. A rollback also restores them.
 	Inherited []*RevisedApp `protobuf:"bytes,20,rep,name=inherited" json:"inherited,omitempty"`
 	// By app: the version from which its uncommitted changes began, if that has the definition of the current revision.
-	Baselines     map[string]string `protobuf:"bytes,21,rep,name=baselines" json:"baselines,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Baselines map[string]string `protobuf:"bytes,21,rep,name=baselines" json:"baselines,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The operation ends only after these.
+	Steps         []*OperationStep `protobuf:"bytes,30,rep,name=steps" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1045,6 +1189,109 @@ func (x *Operation) GetBaselines() map[string]string {
 	return nil
 }
 
+func (x *Operation) GetSteps() []*OperationStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+// A change of something other than apps.
+type OperationStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The operation sets `id`, `due`, `by_admin` and `result`.
+	Step *references.Step `protobuf:"bytes,1,opt,name=step" json:"step,omitempty"`
+	// For SET_DEPENDENCIES.
+	Dependencies []string            `protobuf:"bytes,2,rep,name=dependencies" json:"dependencies,omitempty"`
+	When         OperationStep_When  `protobuf:"varint,3,opt,name=when,enum=troupe.marathon.OperationStep_When" json:"when,omitempty"`
+	Apps         []string            `protobuf:"bytes,4,rep,name=apps" json:"apps,omitempty"`
+	State        OperationStep_State `protobuf:"varint,5,opt,name=state,enum=troupe.marathon.OperationStep_State" json:"state,omitempty"`
+	Failure      *Failure            `protobuf:"bytes,6,opt,name=failure" json:"failure,omitempty"`
+	// Since when it is due.
+	Since         string `protobuf:"bytes,7,opt,name=since" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OperationStep) Reset() {
+	*x = OperationStep{}
+	mi := &file_marathon_operation_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OperationStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OperationStep) ProtoMessage() {}
+
+func (x *OperationStep) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_operation_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OperationStep.ProtoReflect.Descriptor instead.
+func (*OperationStep) Descriptor() ([]byte, []int) {
+	return file_marathon_operation_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *OperationStep) GetStep() *references.Step {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *OperationStep) GetDependencies() []string {
+	if x != nil {
+		return x.Dependencies
+	}
+	return nil
+}
+
+func (x *OperationStep) GetWhen() OperationStep_When {
+	if x != nil {
+		return x.When
+	}
+	return OperationStep_SUCCESS
+}
+
+func (x *OperationStep) GetApps() []string {
+	if x != nil {
+		return x.Apps
+	}
+	return nil
+}
+
+func (x *OperationStep) GetState() OperationStep_State {
+	if x != nil {
+		return x.State
+	}
+	return OperationStep_WAITING
+}
+
+func (x *OperationStep) GetFailure() *Failure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
+func (x *OperationStep) GetSince() string {
+	if x != nil {
+		return x.Since
+	}
+	return ""
+}
+
 type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          Note_Kind              `protobuf:"varint,1,opt,name=kind,enum=troupe.marathon.Note_Kind" json:"kind,omitempty"`
@@ -1055,7 +1302,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_marathon_operation_proto_msgTypes[7]
+	mi := &file_marathon_operation_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1314,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[7]
+	mi := &file_marathon_operation_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1327,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{7}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Note) GetKind() Note_Kind {
@@ -1130,7 +1377,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_marathon_operation_proto_msgTypes[8]
+	mi := &file_marathon_operation_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1389,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[8]
+	mi := &file_marathon_operation_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1402,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{8}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Part) GetState() Part_State {
@@ -1274,7 +1521,7 @@ type GatedDeployment struct {
 
 func (x *GatedDeployment) Reset() {
 	*x = GatedDeployment{}
-	mi := &file_marathon_operation_proto_msgTypes[9]
+	mi := &file_marathon_operation_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1533,7 @@ func (x *GatedDeployment) String() string {
 func (*GatedDeployment) ProtoMessage() {}
 
 func (x *GatedDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[9]
+	mi := &file_marathon_operation_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1546,7 @@ func (x *GatedDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatedDeployment.ProtoReflect.Descriptor instead.
 func (*GatedDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{9}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GatedDeployment) GetId() string {
@@ -1334,7 +1581,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_marathon_operation_proto_msgTypes[10]
+	mi := &file_marathon_operation_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1593,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[10]
+	mi := &file_marathon_operation_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1606,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{10}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Hold) GetKind() Hold_Kind {
@@ -1389,7 +1636,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_marathon_operation_proto_msgTypes[11]
+	mi := &file_marathon_operation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1648,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[11]
+	mi := &file_marathon_operation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1661,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{11}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Failure) GetKind() Failure_Kind {
@@ -1493,7 +1740,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_marathon_operation_proto_msgTypes[12]
+	mi := &file_marathon_operation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1752,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[12]
+	mi := &file_marathon_operation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1765,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{12}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Target) GetId() string {
@@ -1683,7 +1930,7 @@ type Before struct {
 
 func (x *Before) Reset() {
 	*x = Before{}
-	mi := &file_marathon_operation_proto_msgTypes[13]
+	mi := &file_marathon_operation_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1942,7 @@ func (x *Before) String() string {
 func (*Before) ProtoMessage() {}
 
 func (x *Before) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[13]
+	mi := &file_marathon_operation_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1955,7 @@ func (x *Before) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Before.ProtoReflect.Descriptor instead.
 func (*Before) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{13}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Before) GetVersion() string {
@@ -1785,7 +2032,7 @@ var File_marathon_operation_proto protoreflect.FileDescriptor
 
 const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\"\xde\x05\n" +
+	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\x1a\x1breferences/references.proto\"\xb9\x06\n" +
 	"\x0eStartOperation\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.troupe.marathon.StartOperation.KindR\x04kind\x124\n" +
 	"\achanges\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x16\n" +
@@ -1801,11 +2048,13 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\atimeout\x18\v \x01(\v2\x19.google.protobuf.DurationR\atimeout\x127\n" +
 	"\bsettings\x18\f \x01(\v2\x1b.troupe.marathon.ChangeAppsR\bsettings\x12\x1a\n" +
 	"\btogether\x18\r \x01(\bR\btogether\x12<\n" +
-	"\brevision\x18\x14 \x01(\v2 .troupe.marathon.RevisionRequestR\brevision\x12,\n" +
+	"\brevision\x18\x14 \x01(\v2 .troupe.marathon.RevisionRequestR\brevision\x124\n" +
+	"\x05steps\x18\x1e \x03(\v2\x1e.troupe.marathon.OperationStepR\x05steps\x12\x17\n" +
+	"\adry_run\x18\x1f \x01(\bR\x06dryRun\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
 	"\n" +
 	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
-	"acceptance\"Z\n" +
+	"acceptance\"f\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05APPLY\x10\x00\x12\n" +
 	"\n" +
@@ -1814,7 +2063,9 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\x05START\x10\x03\x12\v\n" +
 	"\aRESTART\x10\x04\x12\f\n" +
 	"\bROLLBACK\x10\x05\x12\v\n" +
-	"\aPROMOTE\x10\x06\"N\n" +
+	"\aPROMOTE\x10\x06\x12\n" +
+	"\n" +
+	"\x06DELETE\x10\a\"N\n" +
 	"\x0eFindOperations\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"O\n" +
@@ -1829,7 +2080,7 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x1a.troupe.marathon.OperationR\n" +
 	"operations\"\x0f\n" +
-	"\rOperationsDue\"\xa5\x03\n" +
+	"\rOperationsDue\"\xdb\x03\n" +
 	"\tOperation\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x129\n" +
@@ -1838,10 +2089,32 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\x05notes\x18\x05 \x03(\v2\x15.troupe.marathon.NoteR\x05notes\x12\x19\n" +
 	"\bended_at\x18\x06 \x01(\tR\aendedAt\x129\n" +
 	"\tinherited\x18\x14 \x03(\v2\x1b.troupe.marathon.RevisedAppR\tinherited\x12G\n" +
-	"\tbaselines\x18\x15 \x03(\v2).troupe.marathon.Operation.BaselinesEntryR\tbaselines\x1a<\n" +
+	"\tbaselines\x18\x15 \x03(\v2).troupe.marathon.Operation.BaselinesEntryR\tbaselines\x124\n" +
+	"\x05steps\x18\x1e \x03(\v2\x1e.troupe.marathon.OperationStepR\x05steps\x1a<\n" +
 	"\x0eBaselinesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x03\n" +
+	"\rOperationStep\x12+\n" +
+	"\x04step\x18\x01 \x01(\v2\x17.troupe.references.StepR\x04step\x12\"\n" +
+	"\fdependencies\x18\x02 \x03(\tR\fdependencies\x127\n" +
+	"\x04when\x18\x03 \x01(\x0e2#.troupe.marathon.OperationStep.WhenR\x04when\x12\x12\n" +
+	"\x04apps\x18\x04 \x03(\tR\x04apps\x12:\n" +
+	"\x05state\x18\x05 \x01(\x0e2$.troupe.marathon.OperationStep.StateR\x05state\x122\n" +
+	"\afailure\x18\x06 \x01(\v2\x18.troupe.marathon.FailureR\afailure\x12\x14\n" +
+	"\x05since\x18\a \x01(\tR\x05since\"@\n" +
+	"\x04When\x12\v\n" +
+	"\aSUCCESS\x10\x00\x12\v\n" +
+	"\aFAILURE\x10\x01\x12\b\n" +
+	"\x04LAST\x10\x02\x12\t\n" +
+	"\x05FIRST\x10\x03\x12\t\n" +
+	"\x05START\x10\x04\"E\n" +
+	"\x05State\x12\v\n" +
+	"\aWAITING\x10\x00\x12\a\n" +
+	"\x03DUE\x10\x01\x12\r\n" +
+	"\tSUCCEEDED\x10\x02\x12\n" +
+	"\n" +
+	"\x06FAILED\x10\x03\x12\v\n" +
+	"\aSKIPPED\x10\x04\"\xb7\x01\n" +
 	"\x04Note\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.troupe.marathon.Note.KindR\x04kind\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\"h\n" +
@@ -1976,83 +2249,93 @@ func file_marathon_operation_proto_rawDescGZIP() []byte {
 	return file_marathon_operation_proto_rawDescData
 }
 
-var file_marathon_operation_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_marathon_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_marathon_operation_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
+var file_marathon_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_marathon_operation_proto_goTypes = []any{
 	(StartOperation_Kind)(0),       // 0: troupe.marathon.StartOperation.Kind
-	(Note_Kind)(0),                 // 1: troupe.marathon.Note.Kind
-	(Part_State)(0),                // 2: troupe.marathon.Part.State
-	(GatedDeployment_Gate)(0),      // 3: troupe.marathon.GatedDeployment.Gate
-	(Hold_Kind)(0),                 // 4: troupe.marathon.Hold.Kind
-	(Failure_Kind)(0),              // 5: troupe.marathon.Failure.Kind
-	(Target_Goal)(0),               // 6: troupe.marathon.Target.Goal
-	(Target_Reason)(0),             // 7: troupe.marathon.Target.Reason
-	(*StartOperation)(nil),         // 8: troupe.marathon.StartOperation
-	(*FindOperations)(nil),         // 9: troupe.marathon.FindOperations
-	(*CancelOperation)(nil),        // 10: troupe.marathon.CancelOperation
-	(*ResumeOperation)(nil),        // 11: troupe.marathon.ResumeOperation
-	(*OperationsFound)(nil),        // 12: troupe.marathon.OperationsFound
-	(*OperationsDue)(nil),          // 13: troupe.marathon.OperationsDue
-	(*Operation)(nil),              // 14: troupe.marathon.Operation
-	(*Note)(nil),                   // 15: troupe.marathon.Note
-	(*Part)(nil),                   // 16: troupe.marathon.Part
-	(*GatedDeployment)(nil),        // 17: troupe.marathon.GatedDeployment
-	(*Hold)(nil),                   // 18: troupe.marathon.Hold
-	(*Failure)(nil),                // 19: troupe.marathon.Failure
-	(*Target)(nil),                 // 20: troupe.marathon.Target
-	(*Before)(nil),                 // 21: troupe.marathon.Before
-	nil,                            // 22: troupe.marathon.Operation.BaselinesEntry
-	(*AppChange)(nil),              // 23: troupe.marathon.AppChange
-	(*durationpb.Duration)(nil),    // 24: google.protobuf.Duration
-	(*ChangeApps)(nil),             // 25: troupe.marathon.ChangeApps
-	(*RevisionRequest)(nil),        // 26: troupe.marathon.RevisionRequest
-	(*local.Caller)(nil),           // 27: troupe.local.Caller
-	(*consequence.Acceptance)(nil), // 28: troupe.consequence.Acceptance
-	(*RevisedApp)(nil),             // 29: troupe.marathon.RevisedApp
-	(*Refused)(nil),                // 30: troupe.marathon.Refused
-	(*TaskFailure)(nil),            // 31: troupe.marathon.TaskFailure
-	(*Abort)(nil),                  // 32: troupe.marathon.Abort
-	(*App)(nil),                    // 33: troupe.marathon.App
+	(OperationStep_When)(0),        // 1: troupe.marathon.OperationStep.When
+	(OperationStep_State)(0),       // 2: troupe.marathon.OperationStep.State
+	(Note_Kind)(0),                 // 3: troupe.marathon.Note.Kind
+	(Part_State)(0),                // 4: troupe.marathon.Part.State
+	(GatedDeployment_Gate)(0),      // 5: troupe.marathon.GatedDeployment.Gate
+	(Hold_Kind)(0),                 // 6: troupe.marathon.Hold.Kind
+	(Failure_Kind)(0),              // 7: troupe.marathon.Failure.Kind
+	(Target_Goal)(0),               // 8: troupe.marathon.Target.Goal
+	(Target_Reason)(0),             // 9: troupe.marathon.Target.Reason
+	(*StartOperation)(nil),         // 10: troupe.marathon.StartOperation
+	(*FindOperations)(nil),         // 11: troupe.marathon.FindOperations
+	(*CancelOperation)(nil),        // 12: troupe.marathon.CancelOperation
+	(*ResumeOperation)(nil),        // 13: troupe.marathon.ResumeOperation
+	(*OperationsFound)(nil),        // 14: troupe.marathon.OperationsFound
+	(*OperationsDue)(nil),          // 15: troupe.marathon.OperationsDue
+	(*Operation)(nil),              // 16: troupe.marathon.Operation
+	(*OperationStep)(nil),          // 17: troupe.marathon.OperationStep
+	(*Note)(nil),                   // 18: troupe.marathon.Note
+	(*Part)(nil),                   // 19: troupe.marathon.Part
+	(*GatedDeployment)(nil),        // 20: troupe.marathon.GatedDeployment
+	(*Hold)(nil),                   // 21: troupe.marathon.Hold
+	(*Failure)(nil),                // 22: troupe.marathon.Failure
+	(*Target)(nil),                 // 23: troupe.marathon.Target
+	(*Before)(nil),                 // 24: troupe.marathon.Before
+	nil,                            // 25: troupe.marathon.Operation.BaselinesEntry
+	(*AppChange)(nil),              // 26: troupe.marathon.AppChange
+	(*durationpb.Duration)(nil),    // 27: google.protobuf.Duration
+	(*ChangeApps)(nil),             // 28: troupe.marathon.ChangeApps
+	(*RevisionRequest)(nil),        // 29: troupe.marathon.RevisionRequest
+	(*local.Caller)(nil),           // 30: troupe.local.Caller
+	(*consequence.Acceptance)(nil), // 31: troupe.consequence.Acceptance
+	(*RevisedApp)(nil),             // 32: troupe.marathon.RevisedApp
+	(*references.Step)(nil),        // 33: troupe.references.Step
+	(*Refused)(nil),                // 34: troupe.marathon.Refused
+	(*TaskFailure)(nil),            // 35: troupe.marathon.TaskFailure
+	(*Abort)(nil),                  // 36: troupe.marathon.Abort
+	(*App)(nil),                    // 37: troupe.marathon.App
 }
 var file_marathon_operation_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.StartOperation.kind:type_name -> troupe.marathon.StartOperation.Kind
-	23, // 1: troupe.marathon.StartOperation.changes:type_name -> troupe.marathon.AppChange
-	24, // 2: troupe.marathon.StartOperation.timeout:type_name -> google.protobuf.Duration
-	25, // 3: troupe.marathon.StartOperation.settings:type_name -> troupe.marathon.ChangeApps
-	26, // 4: troupe.marathon.StartOperation.revision:type_name -> troupe.marathon.RevisionRequest
-	27, // 5: troupe.marathon.StartOperation.caller:type_name -> troupe.local.Caller
-	28, // 6: troupe.marathon.StartOperation.acceptance:type_name -> troupe.consequence.Acceptance
-	27, // 7: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
-	27, // 8: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
-	27, // 9: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
-	14, // 10: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
-	8,  // 11: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
-	16, // 12: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
-	15, // 13: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
-	29, // 14: troupe.marathon.Operation.inherited:type_name -> troupe.marathon.RevisedApp
-	22, // 15: troupe.marathon.Operation.baselines:type_name -> troupe.marathon.Operation.BaselinesEntry
-	1,  // 16: troupe.marathon.Note.kind:type_name -> troupe.marathon.Note.Kind
-	2,  // 17: troupe.marathon.Part.state:type_name -> troupe.marathon.Part.State
-	20, // 18: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
-	17, // 19: troupe.marathon.Part.aborts:type_name -> troupe.marathon.GatedDeployment
-	18, // 20: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
-	19, // 21: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
-	30, // 22: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
-	3,  // 23: troupe.marathon.GatedDeployment.gate:type_name -> troupe.marathon.GatedDeployment.Gate
-	4,  // 24: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
-	5,  // 25: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
-	31, // 26: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
-	32, // 27: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
-	6,  // 28: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
-	23, // 29: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
-	33, // 30: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
-	7,  // 31: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
-	21, // 32: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	26, // 1: troupe.marathon.StartOperation.changes:type_name -> troupe.marathon.AppChange
+	27, // 2: troupe.marathon.StartOperation.timeout:type_name -> google.protobuf.Duration
+	28, // 3: troupe.marathon.StartOperation.settings:type_name -> troupe.marathon.ChangeApps
+	29, // 4: troupe.marathon.StartOperation.revision:type_name -> troupe.marathon.RevisionRequest
+	17, // 5: troupe.marathon.StartOperation.steps:type_name -> troupe.marathon.OperationStep
+	30, // 6: troupe.marathon.StartOperation.caller:type_name -> troupe.local.Caller
+	31, // 7: troupe.marathon.StartOperation.acceptance:type_name -> troupe.consequence.Acceptance
+	30, // 8: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
+	30, // 9: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
+	30, // 10: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
+	16, // 11: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
+	10, // 12: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
+	19, // 13: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
+	18, // 14: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
+	32, // 15: troupe.marathon.Operation.inherited:type_name -> troupe.marathon.RevisedApp
+	25, // 16: troupe.marathon.Operation.baselines:type_name -> troupe.marathon.Operation.BaselinesEntry
+	17, // 17: troupe.marathon.Operation.steps:type_name -> troupe.marathon.OperationStep
+	33, // 18: troupe.marathon.OperationStep.step:type_name -> troupe.references.Step
+	1,  // 19: troupe.marathon.OperationStep.when:type_name -> troupe.marathon.OperationStep.When
+	2,  // 20: troupe.marathon.OperationStep.state:type_name -> troupe.marathon.OperationStep.State
+	22, // 21: troupe.marathon.OperationStep.failure:type_name -> troupe.marathon.Failure
+	3,  // 22: troupe.marathon.Note.kind:type_name -> troupe.marathon.Note.Kind
+	4,  // 23: troupe.marathon.Part.state:type_name -> troupe.marathon.Part.State
+	23, // 24: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
+	20, // 25: troupe.marathon.Part.aborts:type_name -> troupe.marathon.GatedDeployment
+	21, // 26: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
+	22, // 27: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
+	34, // 28: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
+	5,  // 29: troupe.marathon.GatedDeployment.gate:type_name -> troupe.marathon.GatedDeployment.Gate
+	6,  // 30: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
+	7,  // 31: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
+	35, // 32: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
+	36, // 33: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
+	8,  // 34: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
+	26, // 35: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
+	37, // 36: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
+	9,  // 37: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
+	24, // 38: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_marathon_operation_proto_init() }
@@ -2070,8 +2353,8 @@ func file_marathon_operation_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_operation_proto_rawDesc), len(file_marathon_operation_proto_rawDesc)),
-			NumEnums:      8,
-			NumMessages:   15,
+			NumEnums:      10,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -610,8 +610,10 @@ type RevisionsFound struct {
 	// The apps that differ from the current revision.
 	Modified []string `protobuf:"bytes,2,rep,name=modified" json:"modified,omitempty"`
 	// The key under which the client prepares the next revision; empty if revisions can't be used.
-	Key           string        `protobuf:"bytes,3,opt,name=key" json:"key,omitempty"`
-	Rollback      *RollbackPlan `protobuf:"bytes,4,opt,name=rollback" json:"rollback,omitempty"`
+	Key      string        `protobuf:"bytes,3,opt,name=key" json:"key,omitempty"`
+	Rollback *RollbackPlan `protobuf:"bytes,4,opt,name=rollback" json:"rollback,omitempty"`
+	// Operations can have steps.
+	TakesSteps    bool `protobuf:"varint,30,opt,name=takes_steps,json=takesSteps" json:"takes_steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +674,13 @@ func (x *RevisionsFound) GetRollback() *RollbackPlan {
 		return x.Rollback
 	}
 	return nil
+}
+
+func (x *RevisionsFound) GetTakesSteps() bool {
+	if x != nil {
+		return x.TakesSteps
+	}
+	return false
 }
 
 type RollbackPlan struct {
@@ -862,12 +871,14 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\anew_key\x18\x02 \x01(\bR\x06newKey\x12!\n" +
 	"\brollback\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\brollback\x12\x14\n" +
 	"\x05force\x18\x04 \x01(\bR\x05force\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xb2\x01\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xd3\x01\n" +
 	"\x0eRevisionsFound\x127\n" +
 	"\trevisions\x18\x01 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\x12\x1a\n" +
 	"\bmodified\x18\x02 \x03(\tR\bmodified\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x129\n" +
-	"\brollback\x18\x04 \x01(\v2\x1d.troupe.marathon.RollbackPlanR\brollback\"\x93\x01\n" +
+	"\brollback\x18\x04 \x01(\v2\x1d.troupe.marathon.RollbackPlanR\brollback\x12\x1f\n" +
+	"\vtakes_steps\x18\x1e \x01(\bR\n" +
+	"takesSteps\"\x93\x01\n" +
 	"\fRollbackPlan\x125\n" +
 	"\brevision\x18\x01 \x01(\v2\x19.troupe.marathon.RevisionR\brevision\x120\n" +
 	"\x04apps\x18\x02 \x03(\v2\x1c.troupe.marathon.RestoredAppR\x04apps\x12\x1a\n" +

@@ -73,6 +73,68 @@ func (State) EnumDescriptor() ([]byte, []int) {
 	return file_references_references_proto_rawDescGZIP(), []int{0}
 }
 
+type Step_Kind int32
+
+const (
+	// Creates, changes or removes the job `subject`, as it was prepared in the group under `key`.
+	Step_CHANGE_JOB Step_Kind = 0
+	// These three are for all jobs of the group and its subgroups.
+	Step_PAUSE_JOBS  Step_Kind = 1
+	Step_RESUME_JOBS Step_Kind = 2
+	Step_DELETE_JOBS Step_Kind = 3
+	// Gives the pushed image `subject`, of the form NAME:TAG@DIGEST, its tag.
+	Step_MOVE_TAG Step_Kind = 4
+	// Sets the dependencies of the group. Marathon takes this step itself, and doesn't publish it.
+	Step_SET_DEPENDENCIES Step_Kind = 5
+)
+
+// Enum value maps for Step_Kind.
+var (
+	Step_Kind_name = map[int32]string{
+		0: "CHANGE_JOB",
+		1: "PAUSE_JOBS",
+		2: "RESUME_JOBS",
+		3: "DELETE_JOBS",
+		4: "MOVE_TAG",
+		5: "SET_DEPENDENCIES",
+	}
+	Step_Kind_value = map[string]int32{
+		"CHANGE_JOB":       0,
+		"PAUSE_JOBS":       1,
+		"RESUME_JOBS":      2,
+		"DELETE_JOBS":      3,
+		"MOVE_TAG":         4,
+		"SET_DEPENDENCIES": 5,
+	}
+)
+
+func (x Step_Kind) Enum() *Step_Kind {
+	p := new(Step_Kind)
+	*p = x
+	return p
+}
+
+func (x Step_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Step_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_references_references_proto_enumTypes[1].Descriptor()
+}
+
+func (Step_Kind) Type() protoreflect.EnumType {
+	return &file_references_references_proto_enumTypes[1]
+}
+
+func (x Step_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Step_Kind.Descriptor instead.
+func (Step_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_references_references_proto_rawDescGZIP(), []int{3, 0}
+}
+
 // The references of something from which a framework can launch tasks, such as an app or a job.
 type Definition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -100,7 +162,9 @@ type Definition struct {
 	// Images of any registry that agents remove last from their disks, like those in `images`. They don't keep an image on the masters.
 	CachedImages []string `protobuf:"bytes,22,rep,name=cached_images,json=cachedImages" json:"cached_images,omitempty"`
 	// Absolute paths of the host to which its tasks write. Snapshots contain them, on the hosts where the framework's tasks mount them.
-	HostPaths     []string `protobuf:"bytes,23,rep,name=host_paths,json=hostPaths" json:"host_paths,omitempty"`
+	HostPaths []string `protobuf:"bytes,23,rep,name=host_paths,json=hostPaths" json:"host_paths,omitempty"`
+	// The steps of a change that other servers take. Only a service can publish them.
+	Steps         []*Step `protobuf:"bytes,30,rep,name=steps" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -226,6 +290,13 @@ func (x *Definition) GetHostPaths() []string {
 	return nil
 }
 
+func (x *Definition) GetSteps() []*Step {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
 // One version of all apps, jobs and secrets of a group. Its parts are prepared on several servers, and take effect when it is committed.
 type Revision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -289,11 +360,12 @@ func (x *Revision) GetCommitted() bool {
 	return false
 }
 
-// The open and the recently committed revisions of a group, sorted by key.
+// The open and the recently committed revisions of a group, sorted by key, and its steps.
 type Project struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
 	Revisions     []*Revision            `protobuf:"bytes,2,rep,name=revisions" json:"revisions,omitempty"`
+	Steps         []*Step                `protobuf:"bytes,3,rep,name=steps" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +414,199 @@ func (x *Project) GetRevisions() []*Revision {
 	return nil
 }
 
+func (x *Project) GetSteps() []*Step {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+// A step of a change that Chronos or the leading master takes. Its publisher withdraws it after the master has reported its result.
+// A step can be taken again if that report is lost.
+type Step struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Servers take the due steps in the order of their IDs.
+	Id      string    `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Kind    Step_Kind `protobuf:"varint,2,opt,name=kind,enum=troupe.references.Step_Kind" json:"kind,omitempty"`
+	Group   string    `protobuf:"bytes,3,opt,name=group" json:"group,omitempty"`
+	Subject string    `protobuf:"bytes,4,opt,name=subject" json:"subject,omitempty"`
+	Key     string    `protobuf:"bytes,5,opt,name=key" json:"key,omitempty"`
+	// The step can't be withdrawn any more, so publish this only after it is durable.
+	Due bool `protobuf:"varint,6,opt,name=due" json:"due,omitempty"`
+	// An admin of / has requested the change. Other steps have the permissions of a deployer of the group.
+	ByAdmin bool `protobuf:"varint,7,opt,name=by_admin,json=byAdmin" json:"by_admin,omitempty"`
+	// Only in messages from and to the master.
+	Result        *StepResult `protobuf:"bytes,8,opt,name=result" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Step) Reset() {
+	*x = Step{}
+	mi := &file_references_references_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Step) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Step) ProtoMessage() {}
+
+func (x *Step) ProtoReflect() protoreflect.Message {
+	mi := &file_references_references_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Step.ProtoReflect.Descriptor instead.
+func (*Step) Descriptor() ([]byte, []int) {
+	return file_references_references_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Step) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Step) GetKind() Step_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Step_CHANGE_JOB
+}
+
+func (x *Step) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Step) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Step) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Step) GetDue() bool {
+	if x != nil {
+		return x.Due
+	}
+	return false
+}
+
+func (x *Step) GetByAdmin() bool {
+	if x != nil {
+		return x.ByAdmin
+	}
+	return false
+}
+
+func (x *Step) GetResult() *StepResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+type StepResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why nothing was changed; empty after a success.
+	Refusal string `protobuf:"bytes,1,opt,name=refusal" json:"refusal,omitempty"`
+	// The changed jobs, and the paused ones with an active run.
+	Jobs    []string `protobuf:"bytes,2,rep,name=jobs" json:"jobs,omitempty"`
+	Running []string `protobuf:"bytes,3,rep,name=running" json:"running,omitempty"`
+	// A later request has changed the job, and takes precedence.
+	Overridden bool `protobuf:"varint,4,opt,name=overridden" json:"overridden,omitempty"`
+	// The cluster has no Chronos that takes steps.
+	NoServer      bool `protobuf:"varint,5,opt,name=no_server,json=noServer" json:"no_server,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepResult) Reset() {
+	*x = StepResult{}
+	mi := &file_references_references_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepResult) ProtoMessage() {}
+
+func (x *StepResult) ProtoReflect() protoreflect.Message {
+	mi := &file_references_references_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
+func (*StepResult) Descriptor() ([]byte, []int) {
+	return file_references_references_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *StepResult) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *StepResult) GetJobs() []string {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *StepResult) GetRunning() []string {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+func (x *StepResult) GetOverridden() bool {
+	if x != nil {
+		return x.Overridden
+	}
+	return false
+}
+
+func (x *StepResult) GetNoServer() bool {
+	if x != nil {
+		return x.NoServer
+	}
+	return false
+}
+
 // A set of tasks with a limit of disruptions; see package sets.
 type Set struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -355,7 +620,7 @@ type Set struct {
 
 func (x *Set) Reset() {
 	*x = Set{}
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +632,7 @@ func (x *Set) String() string {
 func (*Set) ProtoMessage() {}
 
 func (x *Set) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +645,7 @@ func (x *Set) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Set.ProtoReflect.Descriptor instead.
 func (*Set) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{3}
+	return file_references_references_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Set) GetSize() uint32 {
@@ -411,7 +676,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -423,7 +688,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -436,7 +701,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{4}
+	return file_references_references_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Volume) GetName() string {
@@ -475,7 +740,7 @@ type NewVolume struct {
 
 func (x *NewVolume) Reset() {
 	*x = NewVolume{}
-	mi := &file_references_references_proto_msgTypes[5]
+	mi := &file_references_references_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -487,7 +752,7 @@ func (x *NewVolume) String() string {
 func (*NewVolume) ProtoMessage() {}
 
 func (x *NewVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[5]
+	mi := &file_references_references_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -500,7 +765,7 @@ func (x *NewVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewVolume.ProtoReflect.Descriptor instead.
 func (*NewVolume) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{5}
+	return file_references_references_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NewVolume) GetSize() int64 {
@@ -535,7 +800,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_references_references_proto_msgTypes[6]
+	mi := &file_references_references_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +812,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[6]
+	mi := &file_references_references_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +825,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{6}
+	return file_references_references_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Version) GetVersion() string {
@@ -589,7 +854,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_references_references_proto_msgTypes[7]
+	mi := &file_references_references_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +866,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[7]
+	mi := &file_references_references_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +879,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{7}
+	return file_references_references_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Group) GetName() string {
@@ -645,7 +910,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_references_references_proto_msgTypes[8]
+	mi := &file_references_references_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +922,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[8]
+	mi := &file_references_references_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +935,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{8}
+	return file_references_references_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Stored) GetKey() string {
@@ -705,7 +970,7 @@ var File_references_references_proto protoreflect.FileDescriptor
 
 const file_references_references_proto_rawDesc = "" +
 	"\n" +
-	"\x1breferences/references.proto\x12\x11troupe.references\"\xd6\x03\n" +
+	"\x1breferences/references.proto\x12\x11troupe.references\"\x85\x04\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
@@ -722,14 +987,43 @@ const file_references_references_proto_rawDesc = "" +
 	"\bprepared\x18\x15 \x03(\tR\bprepared\x12#\n" +
 	"\rcached_images\x18\x16 \x03(\tR\fcachedImages\x12\x1d\n" +
 	"\n" +
-	"host_paths\x18\x17 \x03(\tR\thostPaths\"R\n" +
+	"host_paths\x18\x17 \x03(\tR\thostPaths\x12-\n" +
+	"\x05steps\x18\x1e \x03(\v2\x17.troupe.references.StepR\x05steps\"R\n" +
 	"\bRevision\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x1c\n" +
-	"\tcommitted\x18\x03 \x01(\bR\tcommitted\"Z\n" +
+	"\tcommitted\x18\x03 \x01(\bR\tcommitted\"\x89\x01\n" +
 	"\aProject\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x129\n" +
-	"\trevisions\x18\x02 \x03(\v2\x1b.troupe.references.RevisionR\trevisions\"B\n" +
+	"\trevisions\x18\x02 \x03(\v2\x1b.troupe.references.RevisionR\trevisions\x12-\n" +
+	"\x05steps\x18\x03 \x03(\v2\x17.troupe.references.StepR\x05steps\"\xdc\x02\n" +
+	"\x04Step\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1c.troupe.references.Step.KindR\x04kind\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\tR\x05group\x12\x18\n" +
+	"\asubject\x18\x04 \x01(\tR\asubject\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\x12\x10\n" +
+	"\x03due\x18\x06 \x01(\bR\x03due\x12\x19\n" +
+	"\bby_admin\x18\a \x01(\bR\abyAdmin\x125\n" +
+	"\x06result\x18\b \x01(\v2\x1d.troupe.references.StepResultR\x06result\"l\n" +
+	"\x04Kind\x12\x0e\n" +
+	"\n" +
+	"CHANGE_JOB\x10\x00\x12\x0e\n" +
+	"\n" +
+	"PAUSE_JOBS\x10\x01\x12\x0f\n" +
+	"\vRESUME_JOBS\x10\x02\x12\x0f\n" +
+	"\vDELETE_JOBS\x10\x03\x12\f\n" +
+	"\bMOVE_TAG\x10\x04\x12\x14\n" +
+	"\x10SET_DEPENDENCIES\x10\x05\"\x91\x01\n" +
+	"\n" +
+	"StepResult\x12\x18\n" +
+	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\x12\n" +
+	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12\x18\n" +
+	"\arunning\x18\x03 \x03(\tR\arunning\x12\x1e\n" +
+	"\n" +
+	"overridden\x18\x04 \x01(\bR\n" +
+	"overridden\x12\x1b\n" +
+	"\tno_server\x18\x05 \x01(\bR\bnoServer\"B\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\rR\x04size\x12'\n" +
 	"\x0fmax_unavailable\x18\x02 \x01(\rR\x0emaxUnavailable\"n\n" +
@@ -771,34 +1065,41 @@ func file_references_references_proto_rawDescGZIP() []byte {
 	return file_references_references_proto_rawDescData
 }
 
-var file_references_references_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_references_references_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_references_references_proto_goTypes = []any{
 	(State)(0),         // 0: troupe.references.State
-	(*Definition)(nil), // 1: troupe.references.Definition
-	(*Revision)(nil),   // 2: troupe.references.Revision
-	(*Project)(nil),    // 3: troupe.references.Project
-	(*Set)(nil),        // 4: troupe.references.Set
-	(*Volume)(nil),     // 5: troupe.references.Volume
-	(*NewVolume)(nil),  // 6: troupe.references.NewVolume
-	(*Version)(nil),    // 7: troupe.references.Version
-	(*Group)(nil),      // 8: troupe.references.Group
-	(*Stored)(nil),     // 9: troupe.references.Stored
+	(Step_Kind)(0),     // 1: troupe.references.Step.Kind
+	(*Definition)(nil), // 2: troupe.references.Definition
+	(*Revision)(nil),   // 3: troupe.references.Revision
+	(*Project)(nil),    // 4: troupe.references.Project
+	(*Step)(nil),       // 5: troupe.references.Step
+	(*StepResult)(nil), // 6: troupe.references.StepResult
+	(*Set)(nil),        // 7: troupe.references.Set
+	(*Volume)(nil),     // 8: troupe.references.Volume
+	(*NewVolume)(nil),  // 9: troupe.references.NewVolume
+	(*Version)(nil),    // 10: troupe.references.Version
+	(*Group)(nil),      // 11: troupe.references.Group
+	(*Stored)(nil),     // 12: troupe.references.Stored
 }
 var file_references_references_proto_depIdxs = []int32{
-	5, // 0: troupe.references.Definition.volumes:type_name -> troupe.references.Volume
-	7, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
-	4, // 2: troupe.references.Definition.set:type_name -> troupe.references.Set
-	2, // 3: troupe.references.Definition.revision:type_name -> troupe.references.Revision
-	2, // 4: troupe.references.Project.revisions:type_name -> troupe.references.Revision
-	6, // 5: troupe.references.Volume.create:type_name -> troupe.references.NewVolume
-	1, // 6: troupe.references.Group.definitions:type_name -> troupe.references.Definition
-	1, // 7: troupe.references.Stored.definition:type_name -> troupe.references.Definition
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	8,  // 0: troupe.references.Definition.volumes:type_name -> troupe.references.Volume
+	10, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
+	7,  // 2: troupe.references.Definition.set:type_name -> troupe.references.Set
+	3,  // 3: troupe.references.Definition.revision:type_name -> troupe.references.Revision
+	5,  // 4: troupe.references.Definition.steps:type_name -> troupe.references.Step
+	3,  // 5: troupe.references.Project.revisions:type_name -> troupe.references.Revision
+	5,  // 6: troupe.references.Project.steps:type_name -> troupe.references.Step
+	1,  // 7: troupe.references.Step.kind:type_name -> troupe.references.Step.Kind
+	6,  // 8: troupe.references.Step.result:type_name -> troupe.references.StepResult
+	9,  // 9: troupe.references.Volume.create:type_name -> troupe.references.NewVolume
+	2,  // 10: troupe.references.Group.definitions:type_name -> troupe.references.Definition
+	2,  // 11: troupe.references.Stored.definition:type_name -> troupe.references.Definition
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_references_references_proto_init() }
@@ -811,8 +1112,8 @@ func file_references_references_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_references_references_proto_rawDesc), len(file_references_references_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   9,
+			NumEnums:      2,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

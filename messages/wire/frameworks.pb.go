@@ -372,7 +372,9 @@ type WatchRevisions struct {
 	// It increases with each request.
 	Sequence *uint64 `protobuf:"varint,2,opt,name=sequence" json:"sequence,omitempty"`
 	// The sequence of the last response without an error in this subscription.
-	Received      *uint64 `protobuf:"varint,3,opt,name=received" json:"received,omitempty"`
+	Received *uint64 `protobuf:"varint,3,opt,name=received" json:"received,omitempty"`
+	// The steps that a service has taken since its last request, with their results.
+	Taken         []*references.Step `protobuf:"bytes,4,rep,name=taken" json:"taken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +428,13 @@ func (x *WatchRevisions) GetReceived() uint64 {
 		return *x.Received
 	}
 	return 0
+}
+
+func (x *WatchRevisions) GetTaken() []*references.Step {
+	if x != nil {
+		return x.Taken
+	}
+	return nil
 }
 
 type RevisionsChanged struct {
@@ -523,11 +532,12 @@ const file_wire_frameworks_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1c\n" +
 	"\trejection\x18\x03 \x01(\tR\trejection\x12 \n" +
-	"\vunsupported\x18\x04 \x01(\bR\vunsupported\"k\n" +
+	"\vunsupported\x18\x04 \x01(\bR\vunsupported\"\x9a\x01\n" +
 	"\x0eWatchRevisions\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1a\n" +
-	"\breceived\x18\x03 \x01(\x04R\breceived\"\x98\x01\n" +
+	"\breceived\x18\x03 \x01(\x04R\breceived\x12-\n" +
+	"\x05taken\x18\x04 \x03(\v2\x17.troupe.references.StepR\x05taken\"\x98\x01\n" +
 	"\x10RevisionsChanged\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x126\n" +
 	"\bprojects\x18\x02 \x03(\v2\x1a.troupe.references.ProjectR\bprojects\x12\x1a\n" +
@@ -560,7 +570,8 @@ var file_wire_frameworks_proto_goTypes = []any{
 	(*v1.FrameworkID)(nil),       // 9: mesos.v1.FrameworkID
 	(*trouble.Trouble)(nil),      // 10: troupe.trouble.Trouble
 	(*references.Group)(nil),     // 11: troupe.references.Group
-	(*references.Project)(nil),   // 12: troupe.references.Project
+	(*references.Step)(nil),      // 12: troupe.references.Step
+	(*references.Project)(nil),   // 13: troupe.references.Project
 }
 var file_wire_frameworks_proto_depIdxs = []int32{
 	7,  // 0: troupe.wire.SchedulerCallRefused.type:type_name -> mesos.v1.scheduler.Call.Type
@@ -568,12 +579,13 @@ var file_wire_frameworks_proto_depIdxs = []int32{
 	9,  // 2: troupe.wire.ReportTroubles.framework_id:type_name -> mesos.v1.FrameworkID
 	10, // 3: troupe.wire.ReportTroubles.troubles:type_name -> troupe.trouble.Trouble
 	11, // 4: troupe.wire.PublishReferences.groups:type_name -> troupe.references.Group
-	12, // 5: troupe.wire.RevisionsChanged.projects:type_name -> troupe.references.Project
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	12, // 5: troupe.wire.WatchRevisions.taken:type_name -> troupe.references.Step
+	13, // 6: troupe.wire.RevisionsChanged.projects:type_name -> troupe.references.Project
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_wire_frameworks_proto_init() }

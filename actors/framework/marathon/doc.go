@@ -9,9 +9,8 @@
 //
 //	part                  job                                                 called in
 //	effects               warnings of a plan about apps that it replaces      declare.go
-//	operation             an apply, restart or rollback of several apps       operations.go
+//	operation             a change of several apps, and revisions of projects operations.go
 //	stored                the entries of records with definitions             write.go, restore.go
-//	internal/revision     the versions of a whole Compose project             revisions.go
 //	internal/rollout      the phase of an update, and the versions of slots   slots.go, balance.go
 //	internal/ingress      routes, certificates and load balancers             domain.go
 //	internal/storage      named volumes, with their restores and moves        storage.go, volumeeffects.go

@@ -35,6 +35,10 @@ type operations struct {
 func (o *operations) get(id string) *pb.Operation { return cmp.Or(o.open.Get(id), o.ended.Get(id)) }
 
 func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) {
+	if msg.DryRun {
+		m.checkOperation(s, proto.CloneOf(msg))
+		return
+	}
 	revised, op, refused := m.newOperation(s, msg)
 	hasOnlyRevision := revised != nil && len(op.GetParts()) == 0
 	if refused == nil && !hasOnlyRevision {
@@ -62,6 +66,16 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 		m.startRevision(s, revised, op)
 	}
 	m.answerWithOperations(s, op)
+}
+
+// checkOperation responds to a dry run, which has no consequences.
+func (m *Marathon) checkOperation(s *framework.Session, msg *pb.StartOperation) {
+	msg.Acceptance = nil
+	if _, _, refused := m.newOperation(s, msg); refused != nil {
+		s.Reply(refused)
+	} else {
+		s.Reply(&pb.OperationsFound{})
+	}
 }
 
 // newOperation also returns the revision that the request starts, if there is one.

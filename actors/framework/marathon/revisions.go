@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/revision"
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/images"
@@ -24,7 +22,7 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// This file stores the revisions of projects, and publishes them. Package revision has their rules.
+// This file stores the revisions of projects, and publishes them. Package operation has their rules.
 
 // maxRevisionBytes limits the names in a request. maxProjectBytes applies to each top-level group, except for the admins of /.
 const maxRevisionBytes, maxProjectBytes = 32 << 10, 4 << 20
@@ -43,8 +41,8 @@ type pendingCommit struct {
 	change     uint64 // 0 until the end of the turn
 }
 
-func (m *Marathon) project(group string) revision.Project {
-	return revision.Project{ProjectRecord: cmp.Or(m.projects.byGroup.Get(group), &pb.ProjectRecord{Format: revision.Format, Group: group})}
+func (m *Marathon) project(group string) operation.Project {
+	return operation.Project{ProjectRecord: cmp.Or(m.projects.byGroup.Get(group), &pb.ProjectRecord{Format: operation.Format, Group: group})}
 }
 
 // checkRevisions returns why revisions can't be used. Until the master has reported the versions, existing projects show that they can.
@@ -59,7 +57,7 @@ func (m *Marathon) checkRevisions() error {
 }
 
 func (m *Marathon) findRevisions(s *framework.Session, msg *pb.FindRevisions) {
-	p, view := m.project(msg.Group), projectView{m, s}
+	p, view := m.project(msg.Group), appsView{m, s}
 	found := &pb.RevisionsFound{Revisions: proto.CloneOf(p.ProjectRecord).Revisions, Modified: p.Modified(view)}
 	if slices.Reverse(found.Revisions); msg.NewKey && msg.Group != "/" && m.checkRevisions() == nil {
 		found.Key = m.version(s)
@@ -85,13 +83,13 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 		return nil, nil, refused
 	}
 	m.followRevision(s, msg.Revision.Group)
-	p, view := m.project(msg.Revision.Group), projectView{m, s}
+	p, view := m.project(msg.Revision.Group), appsView{m, s}
 	if msg.Revision.Restores != 0 {
 		plan, refused := p.PlanRollback(msg.Revision.Restores, msg.Settings.GetForce(), view)
 		if refused != nil {
 			return nil, nil, refused
 		}
-		if refused := revision.CheckRollback(plan, msg.Remove); refused != nil {
+		if refused := operation.CheckRollback(plan, msg.Remove); refused != nil {
 			return nil, nil, refused
 		}
 		msg = withRestoredApps(msg, plan)
@@ -108,7 +106,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 		next.Releases = append(next.Releases, change.Releases...)
 	}
 	next.Releases = slices.Compact(slices.Sorted(slices.Values(next.Releases)))
-	op, refused := operation.New(msg, planned, revisingView{appsView{m, s}, next})
+	op, refused := operation.NewForRevision(msg, planned, next, view)
 	if refused == nil {
 		op.Baselines = p.Baselines(next, view)
 	}
@@ -166,17 +164,17 @@ func (m *Marathon) startRevision(s *framework.Session, next *pb.Revision, op *pb
 	p := m.project(op.Request.Revision.Group)
 	next.OperationId = op.Id
 	p.Start(next)
-	p.Follow(op, projectView{m, s})
+	p.Follow(op, appsView{m, s})
 	m.keepProject(p)
 }
 
 func (m *Marathon) followRevision(s *framework.Session, group string) {
-	if p := m.project(group); p.IsOpen() && p.Follow(m.operations.get(p.Last().OperationId), projectView{m, s}) {
+	if p := m.project(group); p.IsOpen() && p.Follow(m.operations.get(p.Last().OperationId), appsView{m, s}) {
 		m.keepProject(p)
 	}
 }
 
-func (m *Marathon) keepProject(p revision.Project) {
+func (m *Marathon) keepProject(p operation.Project) {
 	if p.Last().State == pb.Revision_COMMITTED {
 		m.projects.storing = append(m.projects.storing, pendingCommit{group: p.Group, key: p.Last().Key})
 	}
@@ -184,7 +182,7 @@ func (m *Marathon) keepProject(p revision.Project) {
 	m.indexProject(p)
 }
 
-func (m *Marathon) indexProject(p revision.Project) {
+func (m *Marathon) indexProject(p operation.Project) {
 	m.projects.byGroup.Set(p.Group, p.ProjectRecord)
 	if m.projects.changed = true; p.IsOpen() {
 		m.watches.wake(keyProject+p.Group, batchTime)
@@ -193,8 +191,8 @@ func (m *Marathon) indexProject(p revision.Project) {
 }
 
 func (m *Marathon) restoreProject(record *pb.ProjectRecord) error {
-	p := revision.Project{ProjectRecord: record}
-	if record.Format > revision.Format || p.Last() == nil {
+	p := operation.Project{ProjectRecord: record}
+	if record.Format > operation.Format || p.Last() == nil {
 		return fmt.Errorf("the project has the format %d of a newer version; upgrade this instance", record.Format)
 	}
 	if at := parseMoment(p.Last().Key).time().UTC(); at.After(m.latest) {
@@ -226,7 +224,7 @@ func (m *Marathon) forgetProjects(group string) {
 
 // referToRevisions publishes the committed revisions with their images, and the last one. References reach the master before their change
 // is stored, so a commit appears as open until then.
-func (m *Marathon) referToRevisions(p revision.Project) {
+func (m *Marathon) referToRevisions(p operation.Project) {
 	var all []*references.Definition
 	for _, r := range p.Revisions {
 		isCommitted := r.State == pb.Revision_COMMITTED
@@ -263,7 +261,7 @@ func (m *Marathon) publishCommits(s *framework.Session, change uint64) {
 
 // revisedVersions returns the versions of an app that the revisions of its project need.
 func (m *Marathon) revisedVersions(id string) []string {
-	return revision.Project{ProjectRecord: m.projects.byGroup.Get(appid.Parent(id))}.Versions(id)
+	return operation.Project{ProjectRecord: m.projects.byGroup.Get(appid.Parent(id))}.Versions(id)
 }
 
 // preparedKeys returns the keys with which the tasks of an app ask for secrets.
@@ -282,41 +280,25 @@ func (m *Marathon) preparedKeys(record *pb.AppRecord) (keys []string) {
 func (m *Marathon) projectTroubles(s *framework.Session) (found []*trouble.Trouble) {
 	m.projects.changed = false
 	for group := range m.projects.byGroup.All() {
-		if one := m.project(group).Trouble(projectView{m, s}); one != nil {
+		if one := m.project(group).Trouble(appsView{m, s}); one != nil {
 			found = append(found, one)
 		}
 	}
 	return found
 }
 
-// revisingView implements operation.Cluster for the request that starts a revision.
-type revisingView struct {
-	appsView
-	next *pb.Revision
-}
+func (v appsView) Definition(id string) *pb.App { return v.m.readApp(id).definition() }
 
-func (v revisingView) NextRevision() *pb.Revision { return v.next }
-
-// projectView implements revision.Cluster.
-type projectView struct {
-	m *Marathon
-	s *framework.Session
-}
-
-func (v projectView) Now() time.Time { return v.s.Now() }
-
-func (v projectView) Definition(id string) *pb.App { return v.m.readApp(id).definition() }
-
-func (v projectView) record(id string) *pb.AppRecord {
+func (v appsView) record(id string) *pb.AppRecord {
 	if a := v.m.readApp(id); a != nil {
 		return a.record
 	}
 	return v.m.past.Get(id)
 }
 
-func (v projectView) Version(id, version string) *pb.App { return definition.At(v.record(id), version) }
+func (v appsView) Version(id, version string) *pb.App { return definition.At(v.record(id), version) }
 
-func (v projectView) Images(def *pb.App) (names []string) {
+func (v appsView) Images(def *pb.App) (names []string) {
 	for _, name := range append([]string{definition.ImageOf(def)}, pushedImages(def)...) {
 		if image := pinned(v.record(def.GetId()), def, name); image != nil {
 			name += "@" + image.GetDigest()
@@ -328,30 +310,30 @@ func (v projectView) Images(def *pb.App) (names []string) {
 	return names
 }
 
-func (v projectView) Condition(id string) revision.Condition {
+func (v appsView) Condition(id string) operation.Condition {
 	a, d := v.m.readApp(id), v.m.locks[id]
 	switch {
 	case d != nil && d.halted:
-		return revision.Failing
+		return operation.Failing
 	case d != nil && d.isInCanaryStep():
-		return revision.Paused
+		return operation.Paused
 	case a.phase() == pb.RolloutRecord_FAILED, a.fails(), v.m.isBetweenCrashes(v.s, a), v.m.hasInterruptedUpdate(a):
-		return revision.Failing
+		return operation.Failing
 	case d != nil, !a.definition().IsComputed() && v.m.rollout(v.s, a).GetReady() < a.definition().GetInstances():
-		return revision.Deploying
+		return operation.Deploying
 	}
-	return revision.Works
+	return operation.Works
 }
 
-func (projectView) LiftsRestrictions(latest, earlier *pb.App) bool {
+func (appsView) LiftsRestrictions(latest, earlier *pb.App) bool {
 	return losesProtection(latest, earlier)
 }
 
-func (v projectView) SeparationWarning(latest, earlier *pb.App) string {
+func (v appsView) SeparationWarning(latest, earlier *pb.App) string {
 	return v.m.volumeView().SeparationWarning(definition.Change{ID: latest.GetId(), Before: latest, After: earlier})
 }
 
-func (projectView) TakesOver(restored *pb.RestoredApp, other *pb.App) bool {
+func (appsView) TakesOver(restored *pb.RestoredApp, other *pb.App) bool {
 	id := restored.After.GetId()
 	return operation.Successors(other, map[string]*pb.App{id: restored.Before}, map[string]*pb.App{id: restored.After}) != nil
 }

@@ -63,7 +63,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		Kind, Group, Version, Base                 string
 		Definitions                                []json.RawMessage
 		Apps, Remove, Profiles, Secrets, Revocable []string
-		Rollback, Together                         bool
+		Rollback, Together, DryRun                 bool
 		TimeoutSeconds                             float64
 		Revision                                   *struct {
 			Group, Key                                                 string
@@ -89,6 +89,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	request := &pb.StartOperation{
 		Kind: kind, Apps: web.Convert(body.Apps, appid.Absolute), Remove: web.Convert(body.Remove, appid.Absolute), Group: body.Group, Version: body.Version,
 		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Rollback: body.Rollback, Together: body.Together,
+		DryRun:  body.DryRun,
 		Timeout: durationpb.New(time.Duration(min(max(body.TimeoutSeconds, 0), maxTimeoutSeconds) * float64(time.Second))),
 	}
 	if v := body.Revision; v != nil {
@@ -112,7 +113,12 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	if ok = ok && setBase(w, request.Changes, body.Base); ok {
 		request.Settings, ok = deploymentSettings(w, r, false)
 	}
-	if ok {
+	if ok && request.DryRun {
+		access.NoteChange(r, false)
+		if _, ok := gateway.Ask[*pb.OperationsFound](g.API, w, r, request); ok {
+			w.WriteHeader(http.StatusNoContent)
+		}
+	} else if ok {
 		named := slices.Concat(web.Convert(request.Changes, func(change *pb.AppChange) string { return change.App.GetId() }), request.Apps, request.Remove)
 		access.Note(r, slices.DeleteFunc(append(named, body.Group, request.Revision.GetGroup()), func(id string) bool { return id == "" })...)
 		g.sendOperation(w, r, http.StatusCreated, request)

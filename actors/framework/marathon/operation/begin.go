@@ -159,16 +159,6 @@ func beforeOf(app *pb.AppStatus) *pb.Before {
 	}
 }
 
-// Check returns the refusal that a request would get because of deployments in progress; nil if there is none. all contains the IDs of the
-// request's apps, and changed those that the request changes.
-func Check(request *pb.StartOperation, c Cluster, changed, all []string) *pb.Refused {
-	part := &pb.Part{}
-	for _, id := range all {
-		part.Targets = append(part.Targets, &pb.Target{Id: id})
-	}
-	return (&operation{&pb.Operation{Request: request, Parts: []*pb.Part{part}}, c}).checkUnlocked(changed)
-}
-
 // checkUnlocked refuses an operation before its first step if Marathon would refuse a later one.
 func (o *operation) checkUnlocked(changed []string) *pb.Refused {
 	blocking, _ := o.conflictingDeployments(changed)

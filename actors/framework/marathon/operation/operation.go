@@ -1,7 +1,7 @@
 // Package operation contains the rules for changes of apps that take several steps: applying files, stopping, starting and
 // restarting a group, and rolling back.
 //
-// Marathon stores an operation, and advances it when its apps change or a wait ends. If Marathon is too old for that, the command polls:
+// Marathon stores an operation, and advances it when its apps change or a wait ends:
 //
 //	op, refused := operation.New(request, planned, cluster)
 //	for refused == nil && op.EndedAt == "" {
@@ -29,12 +29,14 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// Format is the number of the format of stored operations.
+// Format is the number of the format of stored operations and projects.
 const Format = 1
 
 // Cluster is the state of the apps, as the sender of an operation may see it.
 type Cluster interface {
 	Now() time.Time
+	// WakeAfter sets a deadline. Marathon advances the operation again after the shortest one, and after a change of what it has read.
+	WakeAfter(wait time.Duration)
 	// App returns an app or a pod with its tasks and its rollout; nil if it doesn't exist.
 	App(id string) *pb.AppStatus
 	// Apps returns the IDs of the apps in a group and its subgroups, sorted.
@@ -50,6 +52,22 @@ type Cluster interface {
 	Replaced(id string) *pb.App
 	// HasActiveRelease reports whether the task of a deployment's release may still run.
 	HasActiveRelease(deploymentID string) bool
+	// HeldInstances returns the number of ready instances with former versions, and whether the held slots can get new ones.
+	HeldInstances(id string) (ready int, canLaunch bool)
+
+	// Definition returns the latest definition of an app; nil if it doesn't exist.
+	Definition(id string) *pb.App
+	// Version returns a stored definition, also of a deleted app; nil if there is none.
+	Version(id, version string) *pb.App
+	// Images returns the images of a stored definition, as NAME@DIGEST if the digest is known.
+	Images(def *pb.App) []string
+	Condition(id string) Condition
+	// LiftsRestrictions reports whether an earlier definition is less restricted than the latest one.
+	LiftsRestrictions(latest, earlier *pb.App) bool
+	// SeparationWarning returns why an earlier definition may not find the data of the latest one, without a subject; empty if it would.
+	SeparationWarning(latest, earlier *pb.App) string
+	// TakesOver reports whether a restored app needs a domain, a port or a volume of another app.
+	TakesOver(restored *pb.RestoredApp, other *pb.App) bool
 }
 
 // Step contains the requests with which a part begins. At most one of the first three fields is set.
@@ -66,13 +84,24 @@ type Step struct {
 
 // New returns the operation for a request, in which no part has begun. planned contains the effects of the changes of APPLY.
 func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*pb.Operation, *pb.Refused) {
+	return NewForRevision(request, planned, nil, c)
+}
+
+// NewForRevision is like New for a request that starts the result of Project.Next.
+func NewForRevision(request *pb.StartOperation, planned []*pb.PlannedChange, next *pb.Revision, c Cluster) (*pb.Operation, *pb.Refused) {
 	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
 	o.Request.Acceptance = nil // It applies only to the start.
-	var refused *pb.Refused
-	if r, ok := c.(reviser); ok {
-		refused = o.planRevision(planned, r.NextRevision())
-	} else {
-		refused = o.plan(planned)
+	o.Request.Revocable = append(o.Request.Revocable, next.GetSecrets()...)
+	o.Inherited = slices.DeleteFunc(proto.CloneOf(next).GetApps(), func(a *pb.RevisedApp) bool { return !a.Changed })
+	refused := o.plan(planned)
+	if refused == nil && (next != nil || request.DryRun) { // All their apps need the new secrets, so no later part may be refused.
+		var changed []string
+		for _, change := range planned {
+			if !change.Same {
+				changed = append(changed, change.After.GetId())
+			}
+		}
+		refused = o.checkUnlocked(changed)
 	}
 	if refused != nil {
 		return nil, refused
@@ -238,18 +267,10 @@ func timeText(t time.Time) string { return t.UTC().Format(timeFormat) }
 
 func (o *operation) now() string { return timeText(o.cluster.Now()) }
 
-// waker is a Cluster that doesn't poll. It calls Advance again after a step, after a change of something that Advance has read, and after
-// the shortest wait.
-type waker interface{ WakeAfter(wait time.Duration) }
-
 // instant is the resolution of stored times.
 const instant = time.Millisecond
 
-func (o *operation) wakeAfter(wait time.Duration) {
-	if w, ok := o.cluster.(waker); ok {
-		w.WakeAfter(wait)
-	}
-}
+func (o *operation) wakeAfter(wait time.Duration) { o.cluster.WakeAfter(wait) }
 
 // hasPassed reports whether a wait that began at a timeText is over. Otherwise, its end is a deadline of the operation.
 func (o *operation) hasPassed(since string, wait time.Duration) bool {

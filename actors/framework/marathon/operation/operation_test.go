@@ -19,6 +19,7 @@ import (
 
 // state is a Cluster whose apps a test sets. Each has an earlier version 1.
 type state struct {
+	Cluster
 	now  time.Time
 	apps map[string]*pb.AppStatus
 	// replaced contains the predecessors of apps that have no earlier version.
@@ -43,6 +44,7 @@ func stateOf(t *testing.T, definitions ...string) *state {
 }
 
 func (s *state) Now() time.Time                   { return s.now }
+func (s *state) WakeAfter(time.Duration)          {}
 func (s *state) App(id string) *pb.AppStatus      { return s.apps[id] }
 func (s *state) Deployments() []*pb.Deployment    { return nil }
 func (s *state) Deployment(string) *pb.Deployment { return nil }

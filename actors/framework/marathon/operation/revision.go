@@ -1,10 +1,7 @@
 package operation
 
 import (
-	"cmp"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
@@ -14,22 +11,6 @@ import (
 
 // This file contains what differs for the operation of a project's revision. With a rollback, its apps form one part, and a failure
 // restores all of them. The former versions still have their secrets, because only a commit replaces those.
-
-// reviser is the Cluster for a request that starts a revision.
-type reviser interface{ NextRevision() *pb.Revision }
-
-// planRevision is like plan, but refuses the request if any of its parts would be refused because of another deployment.
-func (o *operation) planRevision(planned []*pb.PlannedChange, revision *pb.Revision) *pb.Refused {
-	o.Inherited = slices.DeleteFunc(proto.CloneOf(revision).Apps, func(a *pb.RevisedApp) bool { return !a.Changed })
-	o.Request.Revocable = append(o.Request.Revocable, revision.Secrets...)
-	var changed []string
-	for _, change := range planned {
-		if !change.Same {
-			changed = append(changed, change.After.GetId())
-		}
-	}
-	return cmp.Or(o.plan(planned), o.checkUnlocked(changed))
-}
 
 func (o *operation) inherited(id string) *pb.RevisedApp {
 	return ordered.First(o.Inherited, func(a *pb.RevisedApp) bool { return a.Id == id })

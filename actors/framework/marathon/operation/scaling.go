@@ -12,12 +12,6 @@ import (
 // After a failed update, scaling changes the number of slots with the stable version. The failures of the target don't count against it,
 // and the rollback of the update doesn't undo it.
 
-// slotHolder is a Cluster with stored rollouts.
-type slotHolder interface {
-	// HeldInstances returns the number of ready instances with former versions, and whether the held slots can get new ones.
-	HeldInstances(id string) (ready int, canLaunch bool)
-}
-
 // scalesStable reports whether a target only sets the number of instances of an app whose old instances outlast a failed update.
 func (o *operation) scalesStable(t *pb.Target, app *pb.AppStatus) bool {
 	r := app.GetRollout()
@@ -28,11 +22,10 @@ func (o *operation) scalesStable(t *pb.Target, app *pb.AppStatus) bool {
 // outcomeOfScaling is outcome for a target that scalesStable. applies is false for others, and if the app needs instances of the failed
 // version to reach its size.
 func (o *operation) outcomeOfScaling(t *pb.Target, app *pb.AppStatus) (applies, done bool, failure *pb.Failure) {
-	holder, holds := o.cluster.(slotHolder)
-	if !holds || t.Repeated || !o.scalesStable(t, app) || app.App.GetVersion() != t.Version {
+	if t.Repeated || !o.scalesStable(t, app) || app.App.GetVersion() != t.Version {
 		return false, false, nil
 	}
-	ready, canLaunch := holder.HeldInstances(t.Id)
+	ready, canLaunch := o.cluster.HeldInstances(t.Id)
 	held, last := rollout.Count(app.Rollout.Held), app.LastFailure
 	switch {
 	case held != int(app.App.GetInstances()-app.Rollout.Ready), ready < held && !canLaunch:

@@ -67,7 +67,7 @@ const marathon = module + "actors/framework/marathon"
 
 // marathonParts lists Marathon's actor and its parts. Each of them, with its tests, may import only later ones.
 var marathonParts = []string{
-	"", "/effects", "/operation", "/stored", "/internal/revision", "/internal/rollout",
+	"", "/effects", "/operation", "/stored", "/internal/rollout",
 	"/internal/ingress", "/internal/storage", "/internal/placement", "/internal/task", "/internal/definition",
 	"/internal/ledger", "/internal/appdata", "/internal/refusal", "/internal/values",
 }

@@ -10,10 +10,8 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/consent"
@@ -81,6 +79,10 @@ func isShownOnly(name string, _ any) bool { return IsStatus(name) }
 // Apply starts the operation that changes apps and pods to complete definitions. It sets the kind, the parameters and the definitions of
 // request. force and writers have the same meaning as for Plan.
 func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, definitions []Definition, force bool, writers []string) (*Change, error) {
+	return d.Start(ctx, out, d.declaring(request, definitions, force, writers))
+}
+
+func (d Declared) declaring(request Request, definitions []Definition, force bool, writers []string) Request {
 	request.Kind, request.Base, request.Parameters = "apply", d.Base, url.Values{"writer": writers, "image": d.Images}
 	if force {
 		request.Parameters.Set("instances", "force")
@@ -97,22 +99,12 @@ func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, def
 		}
 		request.Definitions = append(request.Definitions, body)
 	}
-	return d.Start(ctx, out, request)
+	return request
 }
 
-// CheckBegin returns the error of Apply for deployments in progress, without changing anything. changed are the IDs of the
-// definitions that differ from the existing ones.
-func (d Declared) CheckBegin(ctx context.Context, definitions []Definition, changed []string) error {
-	return d.checkBegin(ctx, &pb.StartOperation{}, definitions, changed)
-}
-
-func (d Declared) checkBegin(ctx context.Context, request *pb.StartOperation, definitions []Definition, changed []string) error {
-	request.Settings = &pb.ChangeApps{Force: *d.Force}
-	// If the state can't be read, the check passes, and Marathon decides later.
-	if refused := operation.Check(request, d.ReadCluster(ctx), changed, idsOf(definitions)); refused != nil {
-		return explainConflict(ctx, d.API, builtin.RefusalOf(refused))
-	}
-	return nil
+// CheckBegin returns the error of Apply for deployments in progress, without changing anything.
+func (d Declared) CheckBegin(ctx context.Context, definitions []Definition, force bool, writers []string) error {
+	return d.checkUnlocked(ctx, d.declaring(Request{}, definitions, force, writers))
 }
 
 // StateOf returns these states, among others.

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -39,6 +40,7 @@ type Request struct {
 	Together       bool      `json:"together,omitempty"`
 	TimeoutSeconds float64   `json:"timeoutSeconds,omitempty"`
 	Revision       *Revision `json:"revision,omitempty"`
+	DryRun         bool      `json:"dryRun,omitempty"`
 
 	// Parameters is the query of the request, such as image=NAME@DIGEST. It applies to all deployments of the operation.
 	Parameters url.Values `json:"-"`
@@ -85,6 +87,19 @@ func (f Rollouts) Start(ctx context.Context, out io.Writer, request Request) (*C
 	}
 	c.announce(ctx)
 	return c, nil
+}
+
+// checkUnlocked returns the error of Start for deployments in progress, without changing anything. Start reports all other errors.
+func (f Rollouts) checkUnlocked(ctx context.Context, request Request) error {
+	if *f.Force {
+		return nil
+	}
+	request.DryRun = true
+	err := f.Call(ctx, "POST", "/v2/operations?"+request.Parameters.Encode(), request, nil)
+	if refusal, is := errors.AsType[*builtin.Refusal](err); is && len(refusal.Deployments) > 0 {
+		return explainConflict(ctx, f.API, err)
+	}
+	return nil
 }
 
 // changedApps returns the IDs of the apps whose definitions the request changes.

@@ -33,7 +33,7 @@ func (d Declared) IsFinished(ctx context.Context, s Definition) bool {
 
 // CheckRestart returns the error of Restart for deployments in progress, without changing anything.
 func CheckRestart(ctx context.Context, d Declared, secret string, all []Definition) error {
-	return d.checkBegin(ctx, &pb.StartOperation{Kind: pb.StartOperation_RESTART, Secrets: []string{secret}}, all, idsOf(all))
+	return d.checkUnlocked(ctx, Request{Kind: "restart", Apps: idsOf(all), Secrets: []string{secret}})
 }
 
 // Restart replaces all instances of the apps and pods that use a changed secret, one after the other, and calls restarted for each. Their

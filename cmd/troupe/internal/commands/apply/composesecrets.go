@@ -112,8 +112,8 @@ func (p planner) checkUnlocked(ctx context.Context, services, stored []change) e
 	if !slices.ContainsFunc(services, func(c change) bool { return c.definition.usesAny(stored) }) {
 		return nil
 	}
-	changed := idsOf(slices.DeleteFunc(slices.Clone(services), func(c change) bool { return !c.isOne() }))
-	if err := p.marathon.CheckBegin(ctx, toApply(services), changed); err != nil {
+	marathon, writers := p.marathonFor(services)
+	if err := marathon.CheckBegin(ctx, toApply(services), p.force, writers); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return nil

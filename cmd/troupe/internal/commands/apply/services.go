@@ -34,12 +34,12 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 	if revised != nil {
 		request.Revision, request.Secrets = &revised.Revision, append(request.Secrets, revised.Secrets...)
 	}
-	var writers, images []string
 	byID := map[string]change{}
 	for _, c := range slices.Concat(changes, removals) {
-		writers, images, byID[c.ID] = append(writers, c.writers...), append(images, c.images...), c
+		byID[c.ID] = c
 	}
-	begun, err := p.marathon.WithImages(distinct(images)).Apply(ctx, out, request, toApply(changes), p.force, distinct(writers))
+	marathon, writers := p.marathonFor(slices.Concat(changes, removals))
+	begun, err := marathon.Apply(ctx, out, request, toApply(changes), p.force, writers)
 	if err != nil {
 		return result, withStoredSecrets(err, changes, stored)
 	}
@@ -71,6 +71,15 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 		return p.printPart(ctx, out, begun, part, partChanges)
 	})
 	return result, err
+}
+
+// marathonFor returns the client that deploys the images of these changes, and the accepted writers of their volumes.
+func (p planner) marathonFor(changes []change) (_ apps.Declared, writers []string) {
+	var images []string
+	for _, c := range changes {
+		writers, images = append(writers, c.writers...), append(images, c.images...)
+	}
+	return p.marathon.WithImages(distinct(images)), distinct(writers)
 }
 
 // printPart prints the state of the apps in a part that has succeeded, or that continues after --detach.

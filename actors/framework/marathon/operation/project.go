@@ -1,22 +1,4 @@
-// Package revision gives a Compose project one version, although its apps, jobs and secrets are on different servers.
-//
-// A client gets a key from Marathon, and prepares the secrets and jobs under this key, which has no effect. One request then starts the
-// revision, with the operation that changes its apps:
-//
-//	next, refused := project.Next(request, cluster)
-//	project.Start(next)
-//	for project.IsOpen() {
-//		project.Follow(op, cluster)
-//	}
-//
-// Marathon publishes a commit with its references after it is durable. The masters and Chronos then make their parts current. These
-// invariants hold:
-//
-//   - Only the last revision of a project can be open, and only an open one can be committed.
-//   - Keys increase with the numbers, so a key starts at most one revision.
-//   - A revision is committed only after each app that it has changed has worked with its definition. This includes the apps that it
-//     has inherited from uncommitted revisions.
-package revision
+package operation
 
 import (
 	"cmp"
@@ -33,32 +15,22 @@ import (
 	"github.com/troupe-project/troupe/messages/references"
 )
 
+// A revision gives a Compose project one version, although its apps, jobs and secrets are on different servers. A client gets a key from
+// Marathon, and prepares the secrets and jobs under this key, which has no effect. The operation that changes the apps then starts the
+// revision. Marathon publishes a commit with its references after it is durable, and the masters and Chronos make their parts current.
+// These invariants hold:
+//
+//   - Only the last revision of a project can be open, and only an open one can be committed.
+//   - Keys increase with the numbers, so a key starts at most one revision.
+//   - A revision is committed only after each app that it has changed has worked with its definition. This includes the apps that it
+//     has inherited from uncommitted revisions.
+
 const (
-	// Format is the number of the format of stored projects.
-	Format = 1
 	// kept is the number of revisions that a project keeps. Its last two commits stay even if they are older.
 	kept = 10
 	// keyLifetime is much shorter than the time for which the other servers keep a part whose revision hasn't started.
 	keyLifetime = time.Hour
 )
-
-// Cluster is the state of the apps.
-type Cluster interface {
-	Now() time.Time
-	// Definition returns the latest definition of an app; nil if it doesn't exist.
-	Definition(id string) *pb.App
-	// Version returns a stored definition, also of a deleted app; nil if there is none.
-	Version(id, version string) *pb.App
-	// Images returns the images of a stored definition, as NAME@DIGEST if the digest is known.
-	Images(def *pb.App) []string
-	Condition(id string) Condition
-	// LiftsRestrictions reports whether an earlier definition is less restricted than the latest one.
-	LiftsRestrictions(latest, earlier *pb.App) bool
-	// SeparationWarning returns why an earlier definition may not find the data of the latest one, without a subject; empty if it would.
-	SeparationWarning(latest, earlier *pb.App) string
-	// TakesOver reports whether a restored app needs a domain, a port or a volume of another app.
-	TakesOver(restored *pb.RestoredApp, other *pb.App) bool
-}
 
 // Condition is the state of an app's latest definition. The worst one has the highest value.
 type Condition int

@@ -1,4 +1,4 @@
-package revision
+package operation
 
 import (
 	"strconv"
@@ -12,6 +12,7 @@ import (
 
 // oneApp is a cluster with the app /shop/web, whose versions are its commands.
 type oneApp struct {
+	Cluster
 	latest    *pb.App
 	condition Condition
 	lifts     bool
