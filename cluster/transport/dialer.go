@@ -54,6 +54,8 @@ type dialer struct {
 	failures int
 	outdated int       // consecutive sessions that ended because a former leader responded
 	retry    time.Time // earliest time of the next attempt
+	// forgotten means that the transport has removed the dialer.
+	forgotten bool
 }
 
 // route leads to the node that a dialer has connected to: a session, or the Link to a node with another protocol.
@@ -75,13 +77,32 @@ func retryDelay(failures int) time.Duration {
 	return d/2 + rand.N(d)
 }
 
-func (d *dialer) send(m mail) {
+var errForgotten = errors.New("the dialer was removed")
+
+// send forwards or queues a message. In a mesh, it can instead return a route, on which the caller sends this message and later ones.
+func (d *dialer) send(m mail) (route, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.route != nil && d.route.standing() {
-		d.forward(m)
-		return
+	if d.forgotten {
+		return nil, errForgotten
 	}
+	isMesh := d.t.config.Mesh != nil
+	if isMesh && m.incarnation != 0 {
+		if s := d.useExisting(m.incarnation); s != nil {
+			return s, nil
+		}
+	}
+	if d.route != nil && d.route.standing() {
+		// In a mesh, the stream can lead to an ended process whose successor has the same address.
+		d.forward(m, !isMesh)
+	} else {
+		d.queue(m)
+	}
+	return nil, nil
+}
+
+// queue keeps a message until the end of the next attempt to connect. It requires the lock.
+func (d *dialer) queue(m mail) {
 	if d.t.ctx.Err() != nil {
 		d.t.undeliverable(m, false, errClosed.Error())
 		return
@@ -100,10 +121,10 @@ func (d *dialer) send(m mail) {
 	}
 }
 
-// forward requires the lock, which preserves the order of messages.
-func (d *dialer) forward(m mail) {
+// forward requires the lock, which preserves the order of messages. isLatest means that the peer has replaced all other incarnations.
+func (d *dialer) forward(m mail, isLatest bool) {
 	if m.incarnation != 0 && m.incarnation != d.route.Peer().Incarnation {
-		d.t.undeliverable(m, true, "the node has been restarted")
+		d.t.undeliverable(m, isLatest, "the node has been restarted")
 		return
 	}
 	d.route.dispatch(m.pid, m.message)
@@ -117,6 +138,10 @@ func (d *dialer) connect() {
 	d.mu.Unlock()
 	if !sleep.For(d.t.ctx, pause) {
 		d.giveUp(errClosed)
+		return
+	}
+	if d.t.config.Mesh != nil {
+		d.connectPeer()
 		return
 	}
 	s, err := d.t.dial(d.address, failures)
@@ -165,9 +190,9 @@ func (d *dialer) adopt(found route) {
 			d.t.deadLetter(m.pid, envelope.Message)
 			continue
 		}
-		d.forward(m)
+		d.forward(m, true)
 	}
-	if s, ok := found.(*session); ok {
+	if s, ok := found.(*session); ok && d.t.config.Mesh == nil {
 		_ = d.t.enter(s) // can't fail: peers dialed by this node have no principal
 	}
 	d.endAttempt()
@@ -180,6 +205,10 @@ func (d *dialer) giveUp(cause error) {
 	d.retry = time.Now().Add(retryDelay(d.failures))
 	d.t.log.Warn().Str("address", d.address).Err(cause).Int("failures", d.failures).Msg("failed to connect to a node")
 	for _, m := range d.takeWaiting() {
+		if s := d.t.sessionWith(Peer{Address: d.address, Incarnation: m.incarnation}); s != nil && d.t.config.Mesh != nil {
+			s.dispatch(m.pid, m.message) // The peer has connected in the meantime.
+			continue
+		}
 		d.t.undeliverable(m, false, "failed to connect to "+d.address+": "+cause.Error())
 	}
 	d.endAttempt()

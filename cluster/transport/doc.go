@@ -8,7 +8,7 @@
 // Connections: The transport dials addresses without an incarnation, which is what operators configure
 // ("master@host:5050"), when there is a message to send. It never dials back: an address with an incarnation is
 // reachable only over the stream that this incarnation of the node opened. Peers with another protocol are reached
-// over their Link.
+// over their Link. The nodes of a framework form a Mesh, in which each one dials all others.
 //
 // Guarantees:
 //
@@ -19,11 +19,11 @@
 //     acknowledged count as lost.
 //   - A peer can send only the messages, and only to the actors, that the rules for its kind allow. Any other
 //     message, and any malformed or oversized frame, closes its stream, is logged and counted, and has no other
-//     effect.
+//     effect. In a mesh, a message that can't be delivered is only dropped.
 //
 // Counters: transport/connections_refused, /garbage (connections closed after sending data that no handler could
 // receive), /streams_opened, /streams_broken, /violations, /overflows, /messages_sent, /messages_received,
-// /messages_lost (queued before the stream broke and not acknowledged), /messages_unsendable. Gauges:
+// /messages_lost (queued before the stream broke and not acknowledged), /messages_unsendable, /messages_dropped. Gauges:
 // transport/connections_allowed, /connections_of_agents (including frameworks with the native protocol),
 // /connections_of_frameworks (event streams), /connections_of_others.
 package transport

@@ -94,7 +94,10 @@ func (t *Transport) Obey(epoch uint64) { t.obeyed.raise(leadership{epoch: epoch}
 
 // Follow sets the address of the leader that the node's detector has found. It may lead another cluster than its
 // predecessor.
-func (t *Transport) Follow(leader string) { t.followed.Store(&leader) }
+func (t *Transport) Follow(leader string) {
+	t.followed.Store(&leader)
+	t.dialerFor(leader, t.config.OnlyLeaders)
+}
 
 func (t *Transport) follows(address string) bool {
 	leader := t.followed.Load()

@@ -31,6 +31,9 @@ func (t *Transport) acceptSession(ctx context.Context, stream *stream, conn net.
 	if !visitor.port.use(visitor, linking) {
 		return nil, errors.New("maximum number of nodes reached")
 	}
+	if t.config.Mesh != nil {
+		return t.acceptPeer(ctx, stream, conn, hello, words)
+	}
 	if err := t.admit(ctx, stream, conn, &hello, words); err != nil {
 		return nil, err
 	}

@@ -34,14 +34,22 @@ type Limits struct {
 }
 
 func (l Limits) withDefaults() Limits {
-	l.Connections = cmp.Or(l.Connections, connectionsWithin(openFiles(), 20_000))
-	l.Message = cmp.Or(l.Message, 64<<20)
-	l.Assembly = cmp.Or(l.Assembly, 256<<20)
-	l.Queue = cmp.Or(l.Queue, 16<<20)
-	l.Watches = cmp.Or(l.Watches, 10_000)
-	l.Silence = cmp.Or(l.Silence, 12*time.Second)
-	l.Greeting = cmp.Or(l.Greeting, 30*time.Second)
-	l.Idle = cmp.Or(l.Idle, 2*time.Minute)
+	return l.or(Limits{
+		Connections: connectionsWithin(openFiles(), 20_000), Message: 64 << 20, Assembly: 256 << 20, Queue: 16 << 20, Watches: 10_000,
+		Silence: 12 * time.Second, Greeting: 30 * time.Second, Idle: 2 * time.Minute,
+	})
+}
+
+// or replaces the zero values.
+func (l Limits) or(defaults Limits) Limits {
+	l.Connections = cmp.Or(l.Connections, defaults.Connections)
+	l.Message = cmp.Or(l.Message, defaults.Message)
+	l.Assembly = cmp.Or(l.Assembly, defaults.Assembly)
+	l.Queue = cmp.Or(l.Queue, defaults.Queue)
+	l.Watches = cmp.Or(l.Watches, defaults.Watches)
+	l.Silence = cmp.Or(l.Silence, defaults.Silence)
+	l.Greeting = cmp.Or(l.Greeting, defaults.Greeting)
+	l.Idle = cmp.Or(l.Idle, defaults.Idle)
 	return l
 }
 

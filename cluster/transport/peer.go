@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/troupe-project/troupe/messages/peers"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -103,6 +104,14 @@ var neverSent = []string{"troupe.local.", "actor."}
 
 func isLocal(name protoreflect.FullName) bool {
 	return slices.ContainsFunc(neverSent, func(prefix string) bool { return strings.HasPrefix(string(name), prefix) })
+}
+
+// isReserved reports whether this node neither sends nor accepts messages of a type.
+func (t *Transport) isReserved(name protoreflect.FullName) bool {
+	if t.config.Mesh != nil {
+		return peers.IsReserved(name)
+	}
+	return isLocal(name)
 }
 
 // rules are the configured rules that apply to one peer.

@@ -31,6 +31,8 @@ type reading struct {
 type target struct {
 	pid   *actor.PID
 	types map[string]protoreflect.MessageType
+	// reserve is the result of Mesh.Inbox, or nil.
+	reserve func(size int) bool
 }
 
 // maxNames limits the number of cached names per peer. When it is reached, the cache is cleared.
@@ -206,7 +208,11 @@ func (r *reading) reserve(size int) {
 func (s *session) handle(one item) error {
 	switch one.kind {
 	case itemLetter:
-		return s.deliver(one)
+		err := s.deliver(one)
+		if err == nil || s.t.config.Mesh == nil {
+			return err
+		}
+		s.dropReceived(one, err) // During an update of a program, its nodes know different messages.
 	case itemWatch:
 		return s.holdWatch(watch{watcher: string(one.b), target: string(one.a)})
 	case itemUnwatch:
@@ -223,6 +229,9 @@ func (s *session) deliver(one item) error {
 	if err != nil {
 		return err
 	}
+	if to.reserve != nil && !to.reserve(len(one.message)) {
+		return errInboxFull
+	}
 	var from *actor.PID
 	if len(one.b) > 0 {
 		if from, err = s.reading.senders.pid(s.peer, one.b); err != nil {
@@ -236,7 +245,7 @@ func (s *session) deliver(one item) error {
 	if err := s.t.checkRegistration(s.peer, message); err != nil {
 		return err
 	}
-	return s.t.hand(s.peer, to, from, message)
+	return s.t.hand(s.peer, to.pid, from, message)
 }
 
 // hand sends a peer's message to an actor of this node. If Config.Pace is set, the message waits for the peer's turn.
@@ -256,15 +265,15 @@ func (t *Transport) hand(peer Peer, to, from *actor.PID, message proto.Message) 
 }
 
 // resolve returns the receiver and the message type of a letter. It caches what the rules have allowed.
-func (s *session) resolve(name, kind []byte) (*actor.PID, protoreflect.MessageType, error) {
+func (s *session) resolve(name, kind []byte) (*target, protoreflect.MessageType, error) {
 	r := &s.reading
 	to, known := r.targets[string(name)]
 	if known {
 		if found, ok := to.types[string(kind)]; ok {
-			return to.pid, found, nil
+			return to, found, nil
 		}
 	}
-	if !s.rules.allowLetter(string(name), string(kind)) {
+	if s.t.isReserved(protoreflect.FullName(kind)) || !s.rules.allowLetter(string(name), string(kind)) {
 		return nil, nil, fmt.Errorf("peer of kind %q is not allowed to send %.200q to %.200q", s.peer.Kind, kind, name)
 	}
 	found, err := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName(kind))
@@ -279,10 +288,13 @@ func (s *session) resolve(name, kind []byte) (*actor.PID, protoreflect.MessageTy
 			r.targets = map[string]*target{}
 		}
 		to = &target{pid: actor.NewPID(s.t.text, string(name)), types: map[string]protoreflect.MessageType{}}
+		if mesh := s.t.config.Mesh; mesh != nil && mesh.Inbox != nil {
+			to.reserve = mesh.Inbox(string(name))
+		}
 		r.targets[string(name)] = to
 	}
 	to.types[string(kind)] = found
-	return to.pid, found, nil
+	return to, found, nil
 }
 
 // senders contains the PIDs of a peer's actors. The same pointer is used for all messages of an actor, so that

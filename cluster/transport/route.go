@@ -23,7 +23,7 @@ var _ actor.Process = (*destination)(nil)
 // resolve is called by protoactor for addresses of other nodes.
 func (t *Transport) resolve(pid *actor.PID) (actor.Process, bool) {
 	address, incarnation, ok := splitAddress(pid.Address)
-	if !ok {
+	if !ok || t.config.OnlyLeaders && t.dialerFor(address, false) == nil {
 		return nil, false
 	}
 	return &destination{t: t, address: address, incarnation: incarnation}, true
@@ -50,16 +50,30 @@ func (d *destination) send(pid *actor.PID, message any) {
 		d.t.undeliverable(m, true, "the node has been restarted")
 		return
 	}
-	if r := d.t.routeTo(pid.Address); r != nil {
+	if r := d.route(m); r != nil {
 		d.found.Store(&r)
 		r.dispatch(pid, message)
-		return
 	}
-	if dialer := d.t.dialerFor(d.address, d.incarnation == 0); dialer != nil {
-		dialer.send(m)
-		return
+}
+
+// route returns the route for this and later messages. If there is none, it passes the message to a dialer, or drops it.
+func (d *destination) route(m mail) route {
+	isMesh := d.t.config.Mesh != nil
+	if !isMesh || !listens(d.address) { // In a mesh, earlier messages can wait in the dialer although a stream exists.
+		if r := d.t.routeTo(m.pid.Address); r != nil {
+			return r
+		}
 	}
-	d.t.undeliverable(m, false, "not connected")
+	for {
+		dialer := d.t.dialerFor(d.address, isMesh || d.incarnation == 0)
+		if dialer == nil {
+			d.t.undeliverable(m, false, "not connected")
+			return nil
+		}
+		if r, err := dialer.send(m); err == nil {
+			return r
+		}
+	}
 }
 
 // undeliverable handles a message that can't be sent: it publishes a dead letter, or responds to a watch. gone means
@@ -67,6 +81,9 @@ func (d *destination) send(pid *actor.PID, message any) {
 func (t *Transport) undeliverable(m mail, gone bool, reason string) {
 	switch message := m.message.(type) {
 	case *actor.MessageEnvelope:
+		if t.config.Mesh != nil && message.Sender != nil {
+			t.dropped.Warn().Str("to", m.pid.Id+"@"+m.pid.Address).Str("reason", reason).Msg("dropped a message for another node")
+		}
 		t.deadLetter(m.pid, message.Message)
 	case *actor.Watch:
 		pid := m.pid.Id + "@" + m.pid.Address

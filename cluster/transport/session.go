@@ -101,7 +101,7 @@ func (s *session) dispatchEnvelope(pid *actor.PID, envelope *actor.MessageEnvelo
 
 func (s *session) sendLetter(to, from *actor.PID, message proto.Message) {
 	name := codec.SentAs(message).ProtoReflect().Descriptor().FullName()
-	if isLocal(name) || !validName(to.Id) {
+	if s.t.isReserved(name) || !validName(to.Id) {
 		s.t.unsendable(to, message, fmt.Errorf("%s can't be sent between nodes", name))
 		return
 	}

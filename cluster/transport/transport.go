@@ -37,6 +37,10 @@ type Config struct {
 	Equals string
 	// TLS encrypts all connections to the port. Nil: no encryption.
 	TLS *TLS
+	// Mesh makes this a node of a framework; optional.
+	Mesh *Mesh
+	// OnlyLeaders leaves all addresses other than those passed to Follow to a second transport of the node.
+	OnlyLeaders bool
 	// Unencrypted selects POST requests that are served without TLS nevertheless. Nil: none.
 	Unencrypted func(*http.Request) bool
 	// Limits limits the resources that peers can consume on the node.
@@ -66,6 +70,7 @@ type Transport struct {
 	config  Config
 	limits  Limits
 	log     zerolog.Logger
+	dropped zerolog.Logger // for events that can occur with each message; it omits most of them then
 	tls     *certificates
 	address string
 	port    *port // nil if the node doesn't listen
@@ -93,6 +98,8 @@ type Transport struct {
 	masters        atomic.Uint64 // see Announce
 	breaks         chan struct{}
 
+	agreeing sync.Mutex // see agree
+
 	mu       sync.RWMutex
 	sessions map[*session]struct{}
 	byText   map[string]*session // by the peer's address and incarnation
@@ -104,6 +111,10 @@ type Transport struct {
 // certificates are invalid.
 func Listen(config Config) (*Transport, error) {
 	tls, err := config.TLS.load(config.Log)
+	if config.Mesh != nil {
+		config = config.forMesh()
+		tls, err = meshCertificates()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +124,7 @@ func Listen(config Config) (*Transport, error) {
 	config.Access = cmp.Or(config.Access, &access.Wire{})
 	t := &Transport{
 		config: config, limits: config.Limits.withDefaults(), log: config.Log, tls: tls, start: time.Now(),
+		dropped:  config.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: 10 * time.Second}),
 		address:  config.Advertise,
 		sessions: map[*session]struct{}{},
 		byText:   map[string]*session{},
@@ -302,7 +314,7 @@ func (t *Transport) list() []*session {
 }
 
 // enter registers a session. It replaces an earlier session with the same incarnation of the node, which must have
-// ended even if this node hasn't noticed. Two sessions may coexist only if both sides have dialled. enter fails if the
+// ended even if this node hasn't noticed. Two sessions may coexist only if two daemons have both dialled. enter fails if the
 // earlier session belongs to another principal, so that an unauthenticated peer can't replace an authenticated one.
 func (t *Transport) enter(s *session) error {
 	t.mu.Lock()
@@ -313,7 +325,7 @@ func (t *Transport) enter(s *session) error {
 	}
 	t.count("transport/streams_opened", 1)
 	t.sessions[s] = struct{}{}
-	if old != nil && old.dialed != s.dialed {
+	if old != nil && old.dialed != s.dialed && t.config.Mesh == nil {
 		return nil
 	}
 	if old != nil {
@@ -408,6 +420,9 @@ func (t *Transport) pulse() {
 			}
 		}
 		t.countMessages()
+		if t.config.Mesh != nil {
+			t.forgetIdleDialers()
+		}
 		if t.port != nil {
 			for _, idle := range t.port.connections.overdue(time.Now()) {
 				idle.Close()
@@ -449,7 +464,11 @@ func (t *Transport) broken(s *session, cause error, lost uint64) {
 	}
 	t.count("transport/streams_broken", 1)
 	t.count("transport/messages_lost", int64(lost))
-	t.log.Info().Str("peer", s.peer.text()).Str("kind", s.peer.Kind).Err(cause).Uint64("unacknowledged", lost).
+	level := zerolog.InfoLevel
+	if t.config.Mesh != nil && (errors.Is(cause, errOverflow) || errors.Is(cause, errSilent)) { // Programs log only warnings by default.
+		level = zerolog.WarnLevel
+	}
+	t.log.WithLevel(level).Str("peer", s.peer.text()).Str("kind", s.peer.Kind).Err(cause).Uint64("unacknowledged", lost).
 		Msg("lost the stream to a node")
 }
 
