@@ -21,6 +21,7 @@ type checker struct {
 	task                     *task
 	probe                    *local.RunCheck // only the method of checking; nil for an unknown type
 	delay, interval, timeout time.Duration
+	startInterval            time.Duration // the longest pause while the task starts; 0: the interval
 	judge                    judge
 
 	timer   actors.Timer
@@ -119,6 +120,9 @@ func (e *Executor) checkCompleted(ctx actors.Context, msg *local.CheckCompleted)
 		ctx.Log().Warn().Str("task", c.task.id()).Bool("timeout", msg.GetTimedOut()).Str("error", msg.GetError()).
 			Str("detail", msg.GetMessage()).Msg("a check has no result")
 	}
+	if health, ok := c.judge.(*healthCheck); ok && msg.ImageSettings != nil {
+		health.useRetries(c, msg.ImageSettings)
+	}
 	c.judge.result(ctx, e, c.task, result, msg)
 	if e.checkerOf(msg.GetCorrelation()) == c { // The result did not kill the task.
 		c.schedule(ctx, c.pause(ctx))
@@ -131,11 +135,14 @@ func (c *checker) pause(ctx actors.Context) time.Duration {
 	if began.IsZero() {
 		return c.interval
 	}
-	elapsed := ctx.Now().Sub(began)
-	if c.probe.GetCommand() == nil {
-		return min(c.interval, max(elapsed, shortestConnectionPause))
+	elapsed, longest := ctx.Now().Sub(began), c.interval
+	if c.startInterval > 0 {
+		longest = min(longest, c.startInterval)
 	}
-	return actors.StartPause(elapsed, c.interval)
+	if c.probe.GetCommand() == nil {
+		return min(longest, max(elapsed, shortestConnectionPause))
+	}
+	return actors.StartPause(elapsed, longest)
 }
 
 // shortestConnectionPause applies to HTTP and TCP checks of a starting task. They are much cheaper than commands, and

@@ -97,7 +97,7 @@ func describeStatus(s *mesos.TaskStatus) string {
 	if s.Message != nil {
 		out += fmt.Sprintf(" %q", s.GetMessage())
 	}
-	if s.GetState().IsTerminal() {
+	if s.GetState().IsTerminal() || s.Healthy != nil {
 		for _, label := range s.GetLabels().GetLabels() {
 			out += " " + strings.TrimPrefix(label.GetKey(), "troupe.") + "=" + label.GetValue()
 		}

@@ -2,6 +2,8 @@ package executor
 
 import (
 	"cmp"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -12,15 +14,20 @@ import (
 
 // healthCheck determines the health of a task and kills it after too many consecutive failures (Mesos:
 // checks/health_checker.cpp).
+//
+// A check with retries follows the rules of Docker: the task is unhealthy only after that many consecutive failures. An earlier failure
+// is reported with local.RetryingLabel, so the task can keep its requests, but no other task is stopped in reliance on it.
 type healthCheck struct {
 	// Until this time, failures don't count if the task was never healthy.
 	graceEnd time.Time
 	grace    time.Duration
 	limit    uint32
+	retries  uint32 // 0 under the rules of Mesos
 
 	// initializing: there is no result yet.
 	initializing bool
-	failures     uint32
+	// streak counts all consecutive failures, and failures only those since the task is unhealthy.
+	streak, failures uint32
 	// confirmed means that this run of the executor has reported a success. The stored status can't replace this field. An agent with a
 	// full disk forwards updates without storing them, so the framework may have received a later failure.
 	confirmed bool
@@ -32,6 +39,9 @@ type healthCheck struct {
 // reported to operators.
 const usualStart = 5 * time.Second
 
+// usualStartInterval is Docker's default.
+const usualStartInterval = 5 * time.Second
+
 // newHealthCheck continues with the result in the task's last status, which may come from the previous run of the
 // executor.
 func newHealthCheck(ctx actors.Context, t *task, info *mesos.HealthCheck) *checker {
@@ -41,12 +51,31 @@ func newHealthCheck(ctx actors.Context, t *task, info *mesos.HealthCheck) *check
 		initializing: t.last == nil || t.last.Healthy == nil,
 	}
 	if !h.initializing && !t.last.GetHealthy() {
-		h.failures = 1
+		if h.streak = 1; demands.Label(t.last.GetLabels(), local.RetryingLabel) == "" {
+			h.failures = 1
+		}
 	}
-	return &checker{
+	c := &checker{
 		task: t, judge: h, probe: healthProbe(info, demands.Label(t.info.GetLabels(), local.CheckOriginLabel)),
 		delay: seconds(info.GetDelaySeconds()), interval: seconds(info.GetIntervalSeconds()), timeout: seconds(info.GetTimeoutSeconds()),
 	}
+	h.useRetries(c, &local.ImageCheckSettings{})
+	return c
+}
+
+// useRetries applies the settings of the task, or else those of its image, which arrive with each result.
+func (h *healthCheck) useRetries(c *checker, image *local.ImageCheckSettings) {
+	labels := c.task.info.GetLabels()
+	retries, _ := strconv.ParseUint(demands.Label(labels, local.CheckRetriesLabel), 10, 32)
+	startInterval, _ := time.ParseDuration(demands.Label(labels, local.CheckStartIntervalLabel))
+	if h.retries, c.startInterval = cmp.Or(uint32(retries), image.Retries), max(startInterval, 0); h.retries > 0 {
+		c.startInterval = cmp.Or(c.startInterval, usualStartInterval)
+	}
+	c.interval = cmp.Or(time.Duration(image.IntervalNanos), c.interval)
+	// A starting task is checked more often than Docker does, which must not shorten its time.
+	period := cmp.Or(c.task.info.GetHealthCheck().GetGracePeriodSeconds(), time.Duration(image.StartPeriodNanos).Seconds())
+	grace := seconds(period + float64(h.retries)*c.interval.Seconds())
+	h.graceEnd, h.grace = h.graceEnd.Add(grace-h.grace), grace
 }
 
 func (h *healthCheck) result(ctx actors.Context, e *Executor, t *task, result *mesos.CheckStatusInfo, completed *local.CheckCompleted) {
@@ -67,19 +96,27 @@ func failureOf(completed *local.CheckCompleted) string {
 
 // success reports the first success, and the first one after failures.
 func (h *healthCheck) success(ctx actors.Context, e *Executor, t *task) {
-	if !h.confirmed || h.failures > 0 {
+	hasChanged := !h.confirmed || h.streak > 0
+	h.initializing, h.confirmed, h.streak, h.failures = false, true, 0, 0
+	if hasChanged {
 		h.report(ctx, e, t, new(true), "")
 	}
-	h.initializing, h.confirmed, h.failures = false, true, 0
 }
 
-// failure reports each failure after the grace period.
+// failure reports each failure after the grace period, but only the first of those that leave retries.
 func (h *healthCheck) failure(ctx actors.Context, e *Executor, t *task, why string) {
+	h.streak++
 	if began := h.starts(ctx.Now()); !began.IsZero() {
 		ctx.Log().Info().Str("task", t.id()).Str("reason", why).Msg("ignoring a failed health check during the grace period")
 		if !h.explained && ctx.Now().Sub(began) >= usualStart {
 			h.explained = true
 			h.report(ctx, e, t, nil, why)
+		}
+		return
+	}
+	if h.isRetrying() {
+		if h.streak == 1 {
+			h.report(ctx, e, t, new(false), why)
 		}
 		return
 	}
@@ -92,8 +129,13 @@ func (h *healthCheck) failure(ctx actors.Context, e *Executor, t *task, why stri
 	}
 }
 
+// isRetrying reports whether the latest check has failed, but not yet made the task unhealthy.
+func (h *healthCheck) isRetrying() bool {
+	return h.failures == 0 && h.streak > 0 && h.streak < h.retries
+}
+
 func (h *healthCheck) starts(now time.Time) time.Time {
-	if h.initializing && h.inGrace(now) {
+	if h.initializing && (h.inGrace(now) || h.isRetrying()) {
 		return h.graceEnd.Add(-h.grace)
 	}
 	return time.Time{}
@@ -114,7 +156,18 @@ func (h *healthCheck) report(ctx actors.Context, e *Executor, t *task, healthy *
 		if why != "" {
 			status.Message = &why
 		}
+		markRetrying(status, healthy != nil && h.isRetrying())
 	}))
+}
+
+func markRetrying(status *mesos.TaskStatus, isRetrying bool) {
+	labels := slices.DeleteFunc(status.GetLabels().GetLabels(), func(label *mesos.Label) bool { return label.GetKey() == local.RetryingLabel })
+	if isRetrying {
+		labels = append(labels, &mesos.Label{Key: new(local.RetryingLabel), Value: new("true")})
+	}
+	if status.Labels = nil; len(labels) > 0 {
+		status.Labels = &mesos.Labels{Labels: labels}
+	}
 }
 
 // isHealthy evaluates a result. A missing result counts as a failure.

@@ -31,7 +31,8 @@ import (
 //	ended task=T …
 //	kill task=T [grace=D]     requests of the agent, like shutdown
 //	ack [update=N]            the agent acknowledges the update with that number, or all
-//	checked probe=N …         the result of a check: exit=N, signal=N, http=N, tcp=BOOL, timeout or error=M
+//	checked probe=N …         the result of a check: exit=N, signal=N, http=N, tcp=BOOL, timeout or error=M; that of
+//	                          an image also has retries=N, and interval=N and period=N in seconds
 //	event                     the body is an executor.Event in text format
 //	wait D                    advances the clock
 //	status                    prints the last update completely
@@ -244,8 +245,14 @@ func (w *world) container(d *datadriven.TestData) actors.Message {
 }
 
 func checked(d *datadriven.TestData) *local.CheckCompleted {
+	var image *local.ImageCheckSettings
+	if d.HasArg("retries") {
+		seconds := func(key string) int64 { return int64(number(d, key)) * int64(time.Second) }
+		image = &local.ImageCheckSettings{IntervalNanos: seconds("interval"), StartPeriodNanos: seconds("period"), Retries: uint32(number(d, "retries"))}
+	}
 	return &local.CheckCompleted{
-		Correlation: uint64(number(d, "probe")), TimedOut: d.HasArg("timeout"), Error: arg(d, "error"), ExitStatus: status(d),
+		ImageSettings: image,
+		Correlation:   uint64(number(d, "probe")), TimedOut: d.HasArg("timeout"), Error: arg(d, "error"), ExitStatus: status(d),
 		HttpStatus: uint32(number(d, "http")), TcpConnected: arg(d, "tcp") == "true",
 	}
 }

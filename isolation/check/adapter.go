@@ -16,7 +16,6 @@ import (
 type adapter struct {
 	containers Containers
 	paused     Paused
-	images     *imageChecks
 }
 
 // Containers gives probes access to the containers of tasks.
@@ -44,7 +43,7 @@ type Runner interface {
 
 // NewAdapter returns the adapter "checks" of an agent. It runs probes inside the containers of the tasks.
 func NewAdapter(containers Containers, paused Paused) actors.Adapter {
-	return adapter{containers, paused, &imageChecks{}}
+	return adapter{containers, paused}
 }
 
 func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
@@ -59,7 +58,7 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 			ctx := context.WithValue(context.Background(), networkKey{}, network)
 			probe := func(order *local.RunCheck) *local.CheckCompleted { return a.runUnpaused(ctx, order) }
 			if images, ok := a.containers.(images); ok && isImageCheck(order) {
-				messenger.Send(from, a.images.run(ctx, order, images, probe))
+				messenger.Send(from, runImageCheck(ctx, order, images, probe))
 			} else {
 				messenger.Send(from, probe(order))
 			}

@@ -3,83 +3,47 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// scriptedImage is a container whose check passes at certain times after its start.
-type scriptedImage struct {
-	check   *dockerrun.Check
-	began   time.Time
-	passes  func(elapsed time.Duration) bool
-	endsAt  time.Duration
-	checks  imageChecks
-	written int // attempts whose output was kept
+type fixedImage struct {
+	check *dockerrun.Check
+	err   error
 }
 
-func (s *scriptedImage) ImageCheck(context.Context, *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error) {
-	if s.endsAt > 0 && time.Since(s.began) >= s.endsAt {
-		return nil, nil, errors.New("unknown container")
+func (f fixedImage) ImageCheck(context.Context, *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error) {
+	return f.check, &mesos.CommandInfo{Value: new("probe")}, f.err
+}
+
+func TestImageCheckReturnsItsSettings(t *testing.T) {
+	image := fixedImage{check: &dockerrun.Check{Interval: 10 * time.Second, Timeout: time.Second, StartPeriod: time.Minute, Retries: 3}}
+	probed := func(timeout string, interval time.Duration) *local.CheckCompleted {
+		settings := &local.ImageCheckSettings{IntervalNanos: int64(interval), StartPeriodNanos: int64(time.Minute), Retries: 3}
+		return &local.CheckCompleted{Message: "probe " + timeout, ImageSettings: settings}
 	}
-	return s.check, &mesos.CommandInfo{}, nil
-}
-
-// results requests results like an executor, and returns them with their times.
-func (s *scriptedImage) results(count int, arguments ...string) (results []string) {
-	s.began = time.Now()
-	order := &local.RunCheck{Sandbox: "/sandbox", Probe: &local.RunCheck_Command{Command: &mesos.CommandInfo{Arguments: arguments}}}
-	for range count {
-		result := s.checks.run(context.Background(), order, s, func(attempt *local.RunCheck) *local.CheckCompleted {
-			if attempt.GetSandbox() != "" {
-				s.written++
-			}
-			if _, _, err := s.ImageCheck(context.Background(), nil); err != nil {
-				return &local.CheckCompleted{Error: err.Error()}
-			} else if s.passes(time.Since(s.began)) {
-				return &local.CheckCompleted{}
-			}
-			return &local.CheckCompleted{ExitStatus: 1 << 8}
-		})
-		results = append(results, fmt.Sprint(time.Since(s.began).Truncate(5*time.Second), " ", passed(result)))
-	}
-	return results
-}
-
-func TestTimesOfImageCheck(t *testing.T) {
-	const second = time.Second
-	check := &dockerrun.Check{Interval: 10 * second, Timeout: second, StartPeriod: 60 * second, Retries: 3}
-	never := func(time.Duration) bool { return false }
 	for name, test := range map[string]struct {
-		image     *scriptedImage
+		image     fixedImage
 		arguments []string
-		want      []string
-		written   int
+		want      *local.CheckCompleted
 	}{
-		"no check": {image: &scriptedImage{}, want: []string{"0s true", "10m0s true"}},
-		"slow start": {image: &scriptedImage{check: check, passes: func(at time.Duration) bool { return at >= 70*second }},
-			want: []string{"1m10s true", "1m20s true"}},
-		"never healthy": {image: &scriptedImage{check: check, passes: never}, want: []string{"1m30s false", "1m40s false"}, written: 1},
-		"one failure": {image: &scriptedImage{check: check, passes: func(at time.Duration) bool { return at != 10*second }},
-			want: []string{"0s true", "20s true"}},
-		"outage": {image: &scriptedImage{check: check, passes: func(at time.Duration) bool { return at == 0 || at >= 50*second }},
-			want: []string{"0s true", "30s false", "40s false", "50s true"}, written: 1},
-		"own interval": {image: &scriptedImage{check: check, passes: func(time.Duration) bool { return true }}, arguments: []string{"interval=5s"},
-			want: []string{"0s true", "5s true"}},
-		"container ends": {image: &scriptedImage{check: check, passes: never, endsAt: 20 * second}, want: []string{"20s false"}},
+		"no check":            {want: &local.CheckCompleted{ImageSettings: &local.ImageCheckSettings{IntervalNanos: int64(idleInterval)}}},
+		"times of the image":  {image: image, want: probed("1s", 10*time.Second)},
+		"own times":           {image: image, arguments: []string{"interval=5s", "timeout=2s"}, want: probed("2s", 5*time.Second)},
+		"container has ended": {image: fixedImage{err: errors.New("unknown container")}, want: &local.CheckCompleted{Error: "unknown container"}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				if got := test.image.results(len(test.want), test.arguments...); !slices.Equal(got, test.want) || test.image.written != test.written {
-					t.Errorf("%q with the output of %d attempts, want %q with %d", got, test.image.written, test.want, test.written)
-				}
-			})
+		order := &local.RunCheck{Probe: &local.RunCheck_Command{Command: &mesos.CommandInfo{Arguments: test.arguments}}}
+		got := runImageCheck(t.Context(), order, test.image, func(attempt *local.RunCheck) *local.CheckCompleted {
+			return &local.CheckCompleted{Message: attempt.GetCommand().GetValue() + " " + time.Duration(attempt.TimeoutNanos).String()}
 		})
+		if !proto.Equal(got, test.want) {
+			t.Errorf("%s: %v, want %v", name, got, test.want)
+		}
 	}
 }

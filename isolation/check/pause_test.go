@@ -19,3 +19,7 @@ func TestCheckIsRepeatedAfterPause(t *testing.T) {
 		t.Errorf("got %v", result)
 	}
 }
+
+func passed(result *local.CheckCompleted) bool {
+	return result.GetExitStatus() == 0 && result.GetError() == "" && !result.GetTimedOut()
+}

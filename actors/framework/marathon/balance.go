@@ -104,6 +104,7 @@ func (m *Marathon) nextPlan(a *app, described rolloutApp) rolloutPlan {
 			hasAdvanced = m.handle(a, event) || hasAdvanced
 		}
 		if !hasAdvanced {
+			spareHealthy(&plan, described.Instances)
 			return plan
 		}
 	}

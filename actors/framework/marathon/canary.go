@@ -97,7 +97,7 @@ func (m *Marathon) fillCanarySlots(s *framework.Session, a *app) {
 // is killed.
 func (i *instance) hasFailedCheck() bool {
 	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
-		if result.GetConsecutiveFailures() > 0 && (result.GetFirstSuccess() != "" || i.record.GetKilling()) {
+		if !result.GetAlive() && result.GetConsecutiveFailures() > 0 && (result.GetFirstSuccess() != "" || i.record.GetKilling()) {
 			return true
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/internal/demands"
+	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -37,6 +39,25 @@ func (i *instance) unhealthy() bool {
 		}
 	}
 	return false
+}
+
+// isRetrying reports whether the latest check of an instance has failed, but retries are left. The instance still counts as healthy.
+func (i *instance) isRetrying() bool {
+	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
+		if result.GetAlive() && result.GetConsecutiveFailures() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// spareHealthy removes the stops of healthy instances from a plan while another instance may be about to become unhealthy.
+func spareHealthy(plan *rolloutPlan, instances []*instance) {
+	if !slices.ContainsFunc(instances, func(i *instance) bool { return i.isRetrying() && i.ready() }) {
+		return
+	}
+	isHealthy := func(i *instance) bool { return i.ready() && !i.isRetrying() }
+	plan.Stop, plan.Replace = slices.DeleteFunc(plan.Stop, isHealthy), slices.DeleteFunc(plan.Replace, isHealthy)
 }
 
 // passesChecks reports whether the health checks, the readiness check and the routed ports allow requests to an instance.
@@ -186,7 +207,7 @@ func (m *Marathon) probed(s *framework.Session, msg *pb.Probed) {
 		if msg.Failure != "" {
 			i.app.checkTimedOut = msg.TimedOut
 		}
-		m.processCheck(s, i, msg.Check, msg.Failure)
+		m.processCheck(s, i, msg.Check, msg.Failure, false)
 	}
 }
 
@@ -199,8 +220,15 @@ func (m *Marathon) processExecutorCheck(s *framework.Session, i *instance, statu
 	case status.Healthy == nil:
 		m.noteSlowStart(s, i, int32(n), status.GetMessage())
 	default:
-		m.processCheck(s, i, int32(n), failureOf(status))
+		m.processCheck(s, i, int32(n), failureOf(status), i.hasRetriesLeft(status))
 	}
+}
+
+// hasRetriesLeft reports whether the failure in a status leaves an instance healthy. A reconciled status lacks the label, but the
+// executor reports the end of the retries itself.
+func (i *instance) hasRetriesLeft(status *mesos.TaskStatus) bool {
+	isReconciled := status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
+	return demands.Label(status.GetLabels(), local.RetryingLabel) != "" || isReconciled && i.isRetrying()
 }
 
 // noteSlowStart records why a check of a starting task fails. This is only informational.
@@ -246,8 +274,8 @@ func (i *instance) setHealth(n int32, result *pb.HealthCheckResult) {
 }
 
 // processCheck processes the result of a check. Failures are ignored while the task starts. Later, too many consecutive
-// failures kill it.
-func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, failure string) {
+// failures kill it. isRetrying means that a failure doesn't make it unhealthy yet.
+func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, failure string, isRetrying bool) {
 	_, checks := m.checksOf(i)
 	check, result := checks[n], i.record.GetHealth()[n]
 	if failure != "" && !definition.IsPerformedByExecutor(check) && m.starts(s, i, n, check) {
@@ -259,7 +287,7 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 	if result == nil {
 		result = &pb.HealthCheckResult{InstanceId: new(i.id())}
 	}
-	if result.Alive = new(failure == ""); failure == "" {
+	if result.Alive = new(failure == "" || isRetrying); failure == "" {
 		result.ConsecutiveFailures, result.LastSuccess = new(int32(0)), new(timestamp(s))
 		values.OrDefault(&result.FirstSuccess, timestamp(s))
 	} else {
@@ -267,14 +295,17 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 		result.LastFailure, result.LastFailureCause = new(timestamp(s)), &failure
 	}
 	i.setHealth(n, result)
-	if before.GetAlive() && failure != "" {
+	if before.GetAlive() && !result.GetAlive() {
 		i.noteUnhealthy()
 	}
 	if failure != "" {
 		m.sendEvent(s, "failed_health_check_event", &pb.Event{AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), HealthCheck: check})
 	}
-	if before == nil || before.GetAlive() != result.GetAlive() {
+	hasChanged := before == nil || before.GetAlive() != result.GetAlive()
+	if hasChanged {
 		m.sendHealthEvents(s, i, result.GetAlive())
+	}
+	if hasChanged || (before.GetConsecutiveFailures() > 0) != (failure != "") && result.GetAlive() {
 		m.keepInstance(i)
 		m.markDirty(i.app.id())
 	}

@@ -1,7 +1,9 @@
 package marathon
 
 import (
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,14 +42,29 @@ func canFinish(definition *pb.App) bool {
 	return definition.GetLabels()[pb.RestartLabel] == "on-failure" && !definition.GetEveryAgent() && definition.GetAutoscale() == nil
 }
 
-// runsOnce reports whether the instances of an app are not replaced after a failure either.
-func runsOnce(definition *pb.App) bool {
-	return canFinish(definition) && definition.GetLabels()[pb.RetriesLabel] == "0"
+// unlimited is the retryLimit of most apps.
+const unlimited = math.MaxInt32
+
+// retryLimit returns how often each instance of an app is replaced after a failure.
+func retryLimit(definition *pb.App) int64 {
+	if limit, err := strconv.ParseInt(definition.GetLabels()[pb.RetriesLabel], 10, 32); err == nil && canFinish(definition) {
+		return limit
+	}
+	return unlimited
 }
 
-// abandon leaves the slot of a failed instance empty if its app runs once. A task that has never started is still replaced.
+// runsOnce reports whether the instances of an app are not replaced after a failure either.
+func runsOnce(definition *pb.App) bool { return retryLimit(definition) == 0 }
+
+// abandon leaves the slot of a failed instance empty if its app has no retries left, which its instances share. A task that has never
+// started is still replaced.
 func (a *app) abandon(failed *instance, status *mesos.TaskStatus) {
-	if runsOnce(a.current()) && failed.mayHaveRun(status) && failed.continues() && failed.record.GetLeaving() == nil {
+	limit := retryLimit(a.current())
+	switch {
+	case limit == unlimited, !failed.mayHaveRun(status), !failed.continues(), failed.record.GetLeaving() != nil:
+	case int64(a.record.GetRetried()) < limit*int64(a.current().GetInstances()):
+		a.record.Retried = new(a.record.GetRetried() + 1)
+	default:
 		a.record.Abandoned = new(a.record.GetAbandoned() + 1)
 	}
 }
@@ -64,7 +81,7 @@ func (m *Marathon) retry(a *app) {
 		m.resumeQueue(a)
 	}
 	if a.record.Abandoned != nil {
-		a.record.Abandoned = nil
+		a.record.Abandoned, a.record.Retried = nil, nil
 		m.keep(a)
 		m.markDirty(a.id())
 	}
@@ -72,8 +89,8 @@ func (m *Marathon) retry(a *app) {
 
 // carryResults decides which finished and abandoned instances count for the next version of an app. before can be nil.
 func (a *app) carryResults(before, next *pb.App) {
-	if !runsOnce(next) || !staysFinished(before, next) {
-		a.record.Abandoned = nil
+	if retryLimit(next) > retryLimit(before) || !staysFinished(before, next) {
+		a.record.Abandoned, a.record.Retried = nil, nil
 	}
 	if a.record.GetRunning() == next.GetVersion() || staysFinished(before, next) {
 		return

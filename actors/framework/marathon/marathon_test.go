@@ -72,7 +72,7 @@ var (
 //	offer HOST RESOURCES [reserved[=volumes|rest]] [to=ROLE] [mounts=(PATH:MB,…)] [attributes=…] [region=…] [zone=…] [hostname=…]
 //	                      offers the resources of an agent, including earlier reservations. With more, it is sent
 //	                      together with the next one.
-//	update N STATE [healthy|unhealthy] [check=STATUS|timeout] [address=…] [reason=…] [cause=…]
+//	update N STATE [healthy|unhealthy|retrying] [check=STATUS|timeout] [address=…] [reason=…] [cause=…]
 //	                      status of the Nth launched task, and its address if it has its own network. The input is its message.
 //	probed N [FAILURE]    result of a health check of the Nth task
 //	readiness N [FAILURE] result of a readiness check of the Nth task
@@ -557,6 +557,9 @@ func (w *world) update(d *datadriven.TestData) {
 	}
 	if d.HasArg("healthy") || d.HasArg("unhealthy") {
 		status.Healthy = new(d.HasArg("healthy"))
+	}
+	if d.HasArg("retrying") {
+		status.Healthy, status.Labels = new(false), &mesos.Labels{Labels: []*mesos.Label{{Key: new(local.RetryingLabel), Value: new("true")}}}
 	}
 	status.CheckStatus = checkStatus(argument(w.t, d, "check"))
 	if address := argument(w.t, d, "address"); address != "" {

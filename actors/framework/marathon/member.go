@@ -46,5 +46,6 @@ func (m *Marathon) launchMember(s *framework.Session, d *demand, offer *mesos.Of
 // isHealthyMember reports whether an instance is a member that is healthy on its current volumes.
 func (i *instance) isHealthyMember() bool {
 	_, isMember := i.member()
-	return isMember && i.runs() && i.healthy() && !i.record.GetWiped()
+	passesCheck := i.healthy() && !i.isRetrying()
+	return isMember && i.runs() && passesCheck && !i.record.GetWiped()
 }

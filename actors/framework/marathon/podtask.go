@@ -59,7 +59,7 @@ func (m *Marathon) followContainer(s *framework.Session, i *instance, status *me
 	}
 	if status.Healthy != nil && !done {
 		if n, checked := m.checkOf(i, at); checked {
-			m.processCheck(s, i, n, failureOf(status))
+			m.processCheck(s, i, n, failureOf(status), i.hasRetriesLeft(status))
 		}
 	}
 	m.sendTaskEvent(s, i, status)

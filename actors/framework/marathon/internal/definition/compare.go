@@ -3,6 +3,7 @@ package definition
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -61,9 +62,10 @@ func clearPolicies(a *pb.App) *pb.App {
 	return a
 }
 
-// policyLabels are read only by the scheduler and its clients. Changing them replaces no tasks.
+// policyLabels don't affect instances that have started. Changing them replaces no tasks.
 var policyLabels = []string{
 	pb.RestartLabel, pb.StartAfterLabel, pb.RetriesLabel, pb.OptionalLabel, pb.PullPolicyLabel, pb.PublishedPortsLabel, pb.ProfilesLabel, pb.EntrypointArgsLabel,
+	local.CheckStartIntervalLabel,
 }
 
 // OnlyScales reports whether two definitions differ in nothing but the number of instances. Unlike SameConfiguration, it

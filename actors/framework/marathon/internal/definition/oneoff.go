@@ -18,6 +18,9 @@ func ForRun(of *pb.App, cmd string, args []string) *pb.App {
 		d.Cmd, d.Args = values.TextOf(cmd), args
 	}
 	d.Instances, d.EveryAgent, d.Autoscale, d.Release, d.Tty = new(int32(1)), nil, nil, nil, nil
+	if d.Env["TROUPE_STDIN"].GetStringValue() == "open" && !of.RunsItself() { // The command would never read the end of its input.
+		delete(d.Env, "TROUPE_STDIN")
+	}
 	d.Members, d.MemberPolicy, d.Primary = nil, nil, nil
 	d.PortDefinitions, d.HealthChecks, d.ReadinessChecks, d.Check = nil, nil, nil, nil
 	if c := d.Container; c != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -21,9 +22,13 @@ import (
 )
 
 func validateMinRunningTime(p *refusal.Problems, a *pb.App) {
-	label, given := a.GetLabels()[pb.MinRunningTimeLabel]
-	if minimum, err := time.ParseDuration(label); given && (err != nil || minimum < 0) {
-		p.Add("/labels/"+pb.MinRunningTimeLabel, "expected a duration such as 30s, not '%s'", label)
+	validateDurationLabel(p, a, pb.MinRunningTimeLabel)
+}
+
+func validateDurationLabel(p *refusal.Problems, a *pb.App, label string) {
+	value, given := a.GetLabels()[label]
+	if duration, err := time.ParseDuration(value); given && (err != nil || duration < 0) {
+		p.Add("/labels/"+label, "expected a duration such as 30s, not '%s'", value)
 	}
 }
 
@@ -38,6 +43,12 @@ func validatePolicyLabels(p *refusal.Problems, a *pb.App) {
 	}
 	if value, given := a.GetLabels()[pb.StartAfterLabel]; given && !nameList().MatchString(value) {
 		p.Add("/labels/"+pb.StartAfterLabel, "expected names of apps in the same group, separated by commas, not '%s'", value)
+	}
+	validateDurationLabel(p, a, local.CheckStartIntervalLabel)
+	if value, given := a.GetLabels()[local.CheckRetriesLabel]; given {
+		if retries, err := strconv.ParseUint(value, 10, 32); err != nil || retries == 0 {
+			p.Add("/labels/"+local.CheckRetriesLabel, "expected a number of failures, 1 or more, not '%s'", value)
+		}
 	}
 	for _, label := range []string{pb.RetriesLabel, pb.EntrypointArgsLabel} {
 		if value, given := a.GetLabels()[label]; given {

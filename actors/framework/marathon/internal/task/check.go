@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -28,6 +29,16 @@ func (l Launch) setCheckOrigin(task *mesos.TaskInfo) {
 	}
 }
 
+// setDefaultRetries gives the test of a Compose service the default of Docker. It isn't in the definition, whose change would replace the
+// instances of earlier versions.
+func setDefaultRetries(def *pb.App, task *mesos.TaskInfo) {
+	check := ordered.First(def.GetHealthChecks(), definition.IsPerformedByExecutor)
+	isTest := def.IsComposeService() && check.GetProtocol() == "COMMAND" && check.GetMaxConsecutiveFailures() == 0
+	if isTest && def.Labels[local.CheckRetriesLabel] == "" {
+		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), &mesos.Label{Key: new(local.CheckRetriesLabel), Value: new("3")})}
+	}
+}
+
 // executorsCheck converts a health check for the executor.
 func executorsCheck(def *pb.App, check *pb.HealthCheck, ports []int32) *mesos.HealthCheck {
 	info := &mesos.HealthCheck{
@@ -37,7 +48,7 @@ func executorsCheck(def *pb.App, check *pb.HealthCheck, ports []int32) *mesos.He
 	if check.GetMaxConsecutiveFailures() == 0 {
 		info.ConsecutiveFailures = new(uint32(math.MaxUint32)) // Failures never kill the task.
 	}
-	if check.IsOfImage() { // The agent spaces and limits the attempts, because only it knows the image.
+	if check.IsOfImage() { // The agent replaces these times, because only it knows the image.
 		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), imageCheck(check)
 		info.IntervalSeconds, info.TimeoutSeconds = new(min(check.GetIntervalSeconds(), 1)), new(0.0)
 		return info

@@ -91,6 +91,7 @@ func (b *Builder) App(l Launch) *mesos.TaskInfo {
 	}
 	l.pinImage(info)
 	l.setCheckOrigin(info)
+	setDefaultRetries(def, info)
 	listHostPorts(def, info, ports, l.Resources)
 	listPortAccess(def, info, 0, ports)
 	version.Require(info, l.AgentLevel)
