@@ -15,6 +15,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -287,6 +288,9 @@ func (a *Agent) addMember(ctx actors.Context, e *executor) {
 		return
 	}
 	entry.Names = a.memberNames(e, entry)
+	if group := secrets.GroupOf(e.info.GetLabels()); group != "/" && entry.Service == "" && entry.Home() != group {
+		entry.DefinitionGroup = group
+	}
 	for _, mount := range volumes.Mounts(e.info.GetContainer()) {
 		if v := a.volumes.byID.Get(mount.ID); v != nil && mount.SingleWriter {
 			entry.Volumes = append(entry.Volumes, &routing.WrittenVolume{Name: v.label.Name, Decision: mount.Decision})

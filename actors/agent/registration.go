@@ -159,6 +159,7 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 			FormerAgentId:         a.former,
 			HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
 			NamedPorts:            ifTrue(a.config.GetNamedPorts()),
+			LimitsConfinement:     ifTrue(a.config.GetLimitsConfinement()),
 			SecretAccess:          a.config.GetSecretAccess(),
 			TroupeVersion:         a.troupeVersion(),
 		})
@@ -213,6 +214,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		IsClone:               ifTrue(a.registration.isClone),
 		HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
 		NamedPorts:            ifTrue(a.config.GetNamedPorts()),
+		LimitsConfinement:     ifTrue(a.config.GetLimitsConfinement()),
 		SecretAccess:          a.config.GetSecretAccess(),
 		TroupeVersion:         a.troupeVersion(),
 	}

@@ -26,7 +26,8 @@ type agent struct {
 	pid     actors.PID
 
 	*software
-	secretAccess *wire.SecretAccess // only published
+	secretAccess      *wire.SecretAccess // only published
+	limitsConfinement bool               // only published
 	// impediment is the reason why the agent can't launch tasks; empty if it can.
 	impediment string
 	troubles   []*trouble.Trouble  // other problems that the agent reported; replaced, never modified
@@ -165,12 +166,13 @@ type selfDescription interface {
 	GetResourceVersionUuid() *wire.UUID
 	GetHearsSchedulers() bool
 	GetNamedPorts() bool
+	GetLimitsConfinement() bool
 }
 
 // storeDescription stores the agent's description of itself.
 func (m *Master) storeDescription(a *agent, info *mesos.AgentInfo, pid actors.PID, said selfDescription) {
 	a.info, a.pid, a.software = info, pid, m.softwareOf(said)
-	a.secretAccess = said.GetSecretAccess()
+	a.secretAccess, a.limitsConfinement = said.GetSecretAccess(), said.GetLimitsConfinement()
 	a.resourceVersion = said.GetResourceVersionUuid()
 
 	number, _ := strconv.Atoi(pid.Address[strings.LastIndexByte(pid.Address, ':')+1:])

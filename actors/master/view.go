@@ -41,7 +41,7 @@ func (m *Master) changedRoles() {
 func (m *Master) changedAgent(a *agent) {
 	m.ports.agentChanged(a.id)
 	m.fact(&local.MasterFact_Agent{Agent: &local.AgentChanged{
-		Agent: a.info, Pid: a.pid.String(), Version: a.version, TroupeVersion: a.troupeVersion,
+		Agent: a.info, Pid: a.pid.String(), Version: a.version, TroupeVersion: a.troupeVersion, LimitsConfinement: a.limitsConfinement,
 		Connected: a.connected, Active: a.active(), Deactivated: a.deactivated,
 		RegisteredTime: seconds(a.registeredTime), ReregisteredTime: seconds(a.reregisteredTime),
 		Capabilities: a.capabilities, Total: a.publishedTotal(), SecretAccess: a.secretAccess, Host: m.ports.reports[a.id].report,

@@ -84,7 +84,7 @@ func (r *Router) resolveName(client *routing.Member, name string) *local.NameRes
 		resolved.Foreign = len(resolved.Addresses) == 0 // Mesos-DNS also knows the apps of other networks.
 		return resolved
 	}
-	own, service := client.GetService(), r.table.Resolve(client.GetGroups(), name)
+	own, service := client.GetService(), r.table.Resolve(client.Home(), client.GetGroups(), name)
 	switch {
 	case own != "" && !service.GetExclusive() && (name == path.Base(own) || service.GetId() == own): // so that the instance can listen on its name
 		resolved.Addresses = []string{client.Address}

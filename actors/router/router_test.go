@@ -232,6 +232,31 @@ func TestNames(t *testing.T) {
 	}
 }
 
+// Two projects have a service db in one network. The apps and jobs of each project reach their own.
+func TestOwnServiceWinsItsName(t *testing.T) {
+	s := newScene()
+	for n, id := range []string{"/preview/db", "/shop/db"} {
+		change := app(id, uint32(n+1))
+		change.Services[0].Groups = []string{"/shared"}
+		s.apply(change)
+	}
+	job := member(0, 4, "", "/shared")
+	job.DefinitionGroup = "/shop"
+	s.apply(&routing.Change{Members: []*routing.Member{
+		member(0, 2, "/shop/web", "/shared"), member(0, 3, "/preview/web", "/shared"), job, member(0, 5, "/shop/other", "/shop"),
+	}})
+	for client, want := range map[string]string{
+		"10.212.0.2": "[10.215.192.2]", "10.212.0.3": "[10.215.192.1]", "10.212.0.4": "[10.215.192.2]", "10.212.0.5": "[]",
+	} {
+		for _, name := range []string{"db.", "db-alias."} {
+			resolved := actortest.SentOf[*local.NameResolved](s.Receive(kernelPID, &local.ResolveName{Client: client, Name: name}))[0]
+			if got := fmt.Sprint(resolved.Addresses); got != want {
+				t.Errorf("%s asks for %s: %s, want %s", client, name, got, want)
+			}
+		}
+	}
+}
+
 func TestNamesOfMembers(t *testing.T) {
 	s := newScene()
 	named := func(n int, group string, names ...string) *routing.Member {

@@ -88,7 +88,7 @@ func (c *connectionCheck) network(network *routing.Network) bool {
 
 func (c *connectionCheck) name(who rights.Set) bool {
 	groups := c.table.Services[c.From].Groups
-	if c.target = cmp.Or(c.table.Resolve(groups, c.Name), c.table.ResolveHostname(groups, c.Name)); c.target != nil {
+	if c.target = cmp.Or(c.table.Resolve(appid.Parent(c.From), groups, c.Name), c.table.ResolveHostname(groups, c.Name)); c.target != nil {
 		return true
 	}
 	for _, other := range c.table.Named(c.Name) {

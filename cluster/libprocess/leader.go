@@ -100,7 +100,7 @@ func (l *leader) Carry(_ string, message proto.Message) {
 	case *wire.RegisterAgent:
 		fit := proto.CloneOf(message)
 		fit.Agent, fit.CheckpointedResources, fit.HearsSchedulers = described(fit.Agent), older(fit.CheckpointedResources), nil
-		fit.TroupeVersion, fit.SecretAccess, fit.NamedPorts = nil, nil, nil
+		fit.TroupeVersion, fit.SecretAccess, fit.NamedPorts, fit.LimitsConfinement = nil, nil, nil, nil
 		l.register(fit)
 	case *wire.ReregisterAgent:
 		l.register(l.agent.sanitized(message))

@@ -30,7 +30,7 @@ func (a *agent) sanitized(message *wire.ReregisterAgent) *wire.ReregisterAgent {
 	}
 	fit := proto.CloneOf(message)
 	fit.Agent, fit.CheckpointedResources, fit.HearsSchedulers = described(fit.Agent), older(fit.CheckpointedResources), nil
-	fit.TroupeVersion, fit.SecretAccess, fit.NamedPorts = nil, nil, nil
+	fit.TroupeVersion, fit.SecretAccess, fit.NamedPorts, fit.LimitsConfinement = nil, nil, nil, nil
 	fit.ExecutorInfos = slices.DeleteFunc(fit.ExecutorInfos, func(e *mesos.ExecutorInfo) bool {
 		return !allocate(e.Resources, roles, e.FrameworkId)
 	})

@@ -147,6 +147,8 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		return opened, nil, err
 	}
 	metered = append(metered, mesosContainerizer.Gauges)
+	// A Docker engine may run without root, or with a store in which confined tasks can't use the images that were built there.
+	config.LimitsConfinement = dockerContainerizer != nil || mesosContainerizer.LimitsConfinement()
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
 	containerizer.HostPorts, containerizer.Images = options.Network.HostPorts, files.Images
 	finders = append(finders, containerizer.MountTroubles)

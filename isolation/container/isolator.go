@@ -217,6 +217,11 @@ func (c *Containerizer) checkRequirements(order *local.LaunchContainer) error {
 	return nil
 }
 
+// LimitsConfinement reports whether the containerizer runs images, but checkRequirements refuses confined ones.
+func (c *Containerizer) LimitsConfinement() bool {
+	return c.has("docker/runtime") && !(c.has("namespaces/pid") && c.has("cgroups/devices"))
+}
+
 // has reports whether the containerizer uses the isolator with the given name.
 func (c *Containerizer) has(isolator string) bool {
 	return slices.ContainsFunc(c.options.Isolators, func(i Isolator) bool { return i.Name() == isolator })

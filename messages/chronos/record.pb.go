@@ -43,7 +43,10 @@ type JobRecord struct {
 	// Version of the rules under which a confined job was accepted. From 1, its author may use all of its volumes.
 	Rules int32 `protobuf:"varint,9,opt,name=rules" json:"rules,omitempty"`
 	// Its group is stopped. Unlike Job.disabled, this is not part of the definition.
-	Paused        bool `protobuf:"varint,10,opt,name=paused" json:"paused,omitempty"`
+	Paused bool `protobuf:"varint,10,opt,name=paused" json:"paused,omitempty"`
+	// The job is a service of Compose that an admin of / has created, and no deployer has changed.
+	// Its needs decide whether it stays confined.
+	AdminsOnly    bool `protobuf:"varint,11,opt,name=admins_only,json=adminsOnly" json:"admins_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -144,6 +147,13 @@ func (x *JobRecord) GetRules() int32 {
 func (x *JobRecord) GetPaused() bool {
 	if x != nil {
 		return x.Paused
+	}
+	return false
+}
+
+func (x *JobRecord) GetAdminsOnly() bool {
+	if x != nil {
+		return x.AdminsOnly
 	}
 	return false
 }
@@ -442,7 +452,7 @@ var File_chronos_record_proto protoreflect.FileDescriptor
 
 const file_chronos_record_proto_rawDesc = "" +
 	"\n" +
-	"\x14chronos/record.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x1dtermination/termination.proto\"\xa6\x03\n" +
+	"\x14chronos/record.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x1dtermination/termination.proto\"\xc7\x03\n" +
 	"\tJobRecord\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x03R\x04next\x12\x12\n" +
@@ -454,7 +464,9 @@ const file_chronos_record_proto_rawDesc = "" +
 	"\x06missed\x18\b \x01(\x03R\x06missed\x12\x14\n" +
 	"\x05rules\x18\t \x01(\x05R\x05rules\x12\x16\n" +
 	"\x06paused\x18\n" +
-	" \x01(\bR\x06paused\x1a<\n" +
+	" \x01(\bR\x06paused\x12\x1f\n" +
+	"\vadmins_only\x18\v \x01(\bR\n" +
+	"adminsOnly\x1a<\n" +
 	"\x0eSuccessesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\x9c\x01\n" +

@@ -2763,6 +2763,9 @@ func appendReregisterAgent(dst []byte, m *wire.ReregisterAgent) (_ []byte, ok bo
 	if v := m.NamedPorts; v != nil {
 		dst = protowire.AppendVarint(append(dst, 0xc0, 0x7), protowire.EncodeBool(*v))
 	}
+	if v := m.LimitsConfinement; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0xc8, 0x7), protowire.EncodeBool(*v))
+	}
 	if v := m.Volumes; v != nil {
 		dst = append(dst, 0xe2, 0x8, 0)
 		begin := len(dst)
@@ -2816,6 +2819,8 @@ func (d *sharingDecoder) decodeReregisterAgent(data []byte, m *wire.ReregisterAg
 			m.TroupeVersion = d.texts.get(f.bytes)
 		case 960:
 			m.NamedPorts = bools[min(f.number, 1)]
+		case 968:
+			m.LimitsConfinement = bools[min(f.number, 1)]
 		case 1128:
 			m.IsClone = bools[min(f.number, 1)]
 		default:

@@ -100,6 +100,8 @@ type AgentConfig struct {
 	CollectorPid string `protobuf:"bytes,58,opt,name=collector_pid,json=collectorPid" json:"collector_pid,omitempty"`
 	// Reported to the master: tasks can name ports outside the agent's resources.
 	NamedPorts bool `protobuf:"varint,80,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
+	// Reported to the master; see wire.RegisterAgent.
+	LimitsConfinement bool `protobuf:"varint,82,opt,name=limits_confinement,json=limitsConfinement" json:"limits_confinement,omitempty"`
 	// After ShutdownAgent.retired, no agent with this work directory registers until the operator allows it.
 	StayGone bool `protobuf:"varint,81,opt,name=stay_gone,json=stayGone" json:"stay_gone,omitempty"`
 	// The name that the host has got when it joined the cluster; optional. See routing.NameAttribute.
@@ -460,6 +462,13 @@ func (x *AgentConfig) GetCollectorPid() string {
 func (x *AgentConfig) GetNamedPorts() bool {
 	if x != nil {
 		return x.NamedPorts
+	}
+	return false
+}
+
+func (x *AgentConfig) GetLimitsConfinement() bool {
+	if x != nil {
+		return x.LimitsConfinement
 	}
 	return false
 }
@@ -1395,7 +1404,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xed\x14\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\x9c\x15\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1448,7 +1457,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"\tguard_pid\x189 \x01(\tR\bguardPid\x12#\n" +
 	"\rcollector_pid\x18: \x01(\tR\fcollectorPid\x12\x1f\n" +
 	"\vnamed_ports\x18P \x01(\bR\n" +
-	"namedPorts\x12\x1b\n" +
+	"namedPorts\x12-\n" +
+	"\x12limits_confinement\x18R \x01(\bR\x11limitsConfinement\x12\x1b\n" +
 	"\tstay_gone\x18Q \x01(\bR\bstayGone\x12!\n" +
 	"\fdisplay_name\x18u \x01(\tR\vdisplayName\x1aO\n" +
 	"!ExecutorEnvironmentVariablesEntry\x12\x10\n" +

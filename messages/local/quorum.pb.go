@@ -1646,8 +1646,12 @@ type ClusterVersions struct {
 	FirewalledPortsOpen bool `protobuf:"varint,8,opt,name=firewalled_ports_open,json=firewalledPortsOpen" json:"firewalled_ports_open,omitempty"`
 	// All hosts close the ports in routing.PrivatePortsLabel.
 	PrivatePortsClosed bool `protobuf:"varint,9,opt,name=private_ports_closed,json=privatePortsClosed" json:"private_ports_closed,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Some agent has reported wire.RegisterAgent.limits_confinement, or is too old to report it.
+	LimitedConfinement bool `protobuf:"varint,10,opt,name=limited_confinement,json=limitedConfinement" json:"limited_confinement,omitempty"`
+	// The ports that are resources of any agent.
+	TaskPorts     *v1.Value_Ranges `protobuf:"bytes,11,opt,name=task_ports,json=taskPorts" json:"task_ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterVersions) Reset() {
@@ -1741,6 +1745,20 @@ func (x *ClusterVersions) GetPrivatePortsClosed() bool {
 		return x.PrivatePortsClosed
 	}
 	return false
+}
+
+func (x *ClusterVersions) GetLimitedConfinement() bool {
+	if x != nil {
+		return x.LimitedConfinement
+	}
+	return false
+}
+
+func (x *ClusterVersions) GetTaskPorts() *v1.Value_Ranges {
+	if x != nil {
+		return x.TaskPorts
+	}
+	return nil
 }
 
 type HostFirewall struct {
@@ -3346,7 +3364,7 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x11revisions_changed\x18P \x01(\v2\x1d.troupe.wire.RevisionsChangedH\x00R\x10revisionsChangedB\b\n" +
 	"\x06answerJ\x04\bF\x10G\",\n" +
 	"\fListVersions\x12\x1c\n" +
-	"\tframework\x18\x01 \x01(\tR\tframework\"\xa3\x04\n" +
+	"\tframework\x18\x01 \x01(\tR\tframework\"\x8b\x05\n" +
 	"\x0fClusterVersions\x125\n" +
 	"\aservers\x18\x01 \x03(\v2\x1b.troupe.local.ServerVersionR\aservers\x12#\n" +
 	"\rusual_version\x18\x02 \x01(\tR\fusualVersion\x12!\n" +
@@ -3356,7 +3374,11 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x12deactivated_agents\x18\x06 \x03(\tR\x11deactivatedAgents\x128\n" +
 	"\tfirewalls\x18\a \x03(\v2\x1a.troupe.local.HostFirewallR\tfirewalls\x122\n" +
 	"\x15firewalled_ports_open\x18\b \x01(\bR\x13firewalledPortsOpen\x120\n" +
-	"\x14private_ports_closed\x18\t \x01(\bR\x12privatePortsClosed\x1a>\n" +
+	"\x14private_ports_closed\x18\t \x01(\bR\x12privatePortsClosed\x12/\n" +
+	"\x13limited_confinement\x18\n" +
+	" \x01(\bR\x12limitedConfinement\x125\n" +
+	"\n" +
+	"task_ports\x18\v \x01(\v2\x16.mesos.v1.Value.RangesR\ttaskPorts\x1a>\n" +
 	"\x10OtherAgentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
@@ -3550,7 +3572,8 @@ var file_local_quorum_proto_goTypes = []any{
 	(*wire.ReferencesPublished)(nil), // 58: troupe.wire.ReferencesPublished
 	(*wire.StopsDecided)(nil),        // 59: troupe.wire.StopsDecided
 	(*wire.RevisionsChanged)(nil),    // 60: troupe.wire.RevisionsChanged
-	(*v1.Value_Scalar)(nil),          // 61: mesos.v1.Value.Scalar
+	(*v1.Value_Ranges)(nil),          // 61: mesos.v1.Value.Ranges
+	(*v1.Value_Scalar)(nil),          // 62: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	45, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3586,29 +3609,30 @@ var file_local_quorum_proto_depIdxs = []int32{
 	43, // 30: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
 	21, // 31: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
 	20, // 32: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
-	44, // 33: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	29, // 34: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 35: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	26, // 36: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	24, // 37: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	25, // 38: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 39: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	48, // 40: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	32, // 41: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	48, // 42: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	50, // 43: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	48, // 44: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	50, // 45: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	32, // 46: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	25, // 47: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	37, // 48: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	33, // 49: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	61, // 50: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	61, // 33: troupe.local.ClusterVersions.task_ports:type_name -> mesos.v1.Value.Ranges
+	44, // 34: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	29, // 35: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 36: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	26, // 37: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	24, // 38: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	25, // 39: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 40: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	48, // 41: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	32, // 42: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	48, // 43: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	50, // 44: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	48, // 45: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	50, // 46: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	32, // 47: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	25, // 48: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	37, // 49: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	33, // 50: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	62, // 51: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }

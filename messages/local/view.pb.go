@@ -715,10 +715,12 @@ type AgentChanged struct {
 	// See version.Reported; empty if the agent reports none.
 	TroupeVersion string `protobuf:"bytes,18,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// Unset until the agent has sent one to this master.
-	Host          *routing.HostReport `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`
-	HeldDrain     *sets.HeldDrain     `protobuf:"bytes,20,opt,name=held_drain,json=heldDrain" json:"held_drain,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Host      *routing.HostReport `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`
+	HeldDrain *sets.HeldDrain     `protobuf:"bytes,20,opt,name=held_drain,json=heldDrain" json:"held_drain,omitempty"`
+	// As in wire.RegisterAgent.
+	LimitsConfinement bool `protobuf:"varint,41,opt,name=limits_confinement,json=limitsConfinement" json:"limits_confinement,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *AgentChanged) Reset() {
@@ -896,6 +898,13 @@ func (x *AgentChanged) GetHeldDrain() *sets.HeldDrain {
 		return x.HeldDrain
 	}
 	return nil
+}
+
+func (x *AgentChanged) GetLimitsConfinement() bool {
+	if x != nil {
+		return x.LimitsConfinement
+	}
+	return false
 }
 
 // An agent in the registry that has not re-registered after a failover yet.
@@ -2774,7 +2783,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"leaderless\x18\x06 \x01(\tR\n" +
 	"leaderless\x12\x1c\n" +
-	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xb2\a\n" +
+	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xe1\a\n" +
 	"\fAgentChanged\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x18\n" +
@@ -2801,7 +2810,8 @@ const file_local_view_proto_rawDesc = "" +
 	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\x12.\n" +
 	"\x04host\x18\x13 \x01(\v2\x1a.troupe.routing.HostReportR\x04host\x125\n" +
 	"\n" +
-	"held_drain\x18\x14 \x01(\v2\x16.troupe.sets.HeldDrainR\theldDrain\"\xe9\x01\n" +
+	"held_drain\x18\x14 \x01(\v2\x16.troupe.sets.HeldDrainR\theldDrain\x12-\n" +
+	"\x12limits_confinement\x18) \x01(\bR\x11limitsConfinement\"\xe9\x01\n" +
 	"\x0fAgentRecovering\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12 \n" +
 	"\vdeactivated\x18\x02 \x01(\bR\vdeactivated\x122\n" +

@@ -570,7 +570,14 @@ type AppRecord struct {
 	// Absent until the first deployment has reached the app, and in records up to version 0.3.0.
 	Rollout *RolloutRecord `protobuf:"bytes,76,opt,name=rollout" json:"rollout,omitempty"`
 	// An operation has requested the latest configuration, so its rollout holds slots.
-	ByOperation   *bool `protobuf:"varint,77,opt,name=by_operation,json=byOperation" json:"by_operation,omitempty"`
+	ByOperation *bool `protobuf:"varint,77,opt,name=by_operation,json=byOperation" json:"by_operation,omitempty"`
+	// The app is a service of Compose that an admin of / has created, and no deployer has changed.
+	// Its needs decide whether it stays confined.
+	AdminsOnly *bool `protobuf:"varint,130,opt,name=admins_only,json=adminsOnly" json:"admins_only,omitempty"`
+	// The ports and networks that admins of / have ever given to the app or its group, and that a confined version has used. Sorted.
+	Given []string `protobuf:"bytes,131,rep,name=given" json:"given,omitempty"`
+	// What the app had from admins before a deployer changed it. Its group keeps that until the next change by an admin. Sorted.
+	Retained      []string `protobuf:"bytes,132,rep,name=retained" json:"retained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -773,6 +780,27 @@ func (x *AppRecord) GetByOperation() bool {
 	return false
 }
 
+func (x *AppRecord) GetAdminsOnly() bool {
+	if x != nil && x.AdminsOnly != nil {
+		return *x.AdminsOnly
+	}
+	return false
+}
+
+func (x *AppRecord) GetGiven() []string {
+	if x != nil {
+		return x.Given
+	}
+	return nil
+}
+
+func (x *AppRecord) GetRetained() []string {
+	if x != nil {
+		return x.Retained
+	}
+	return nil
+}
+
 // The image to which a name refers in one configuration of an app.
 type ImageRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -893,7 +921,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x9e\b\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xf4\b\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -918,7 +946,11 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\aretried\x18, \x01(\x05R\aretried\x12\x1c\n" +
 	"\tcompleted\x18\x1b \x03(\tR\tcompleted\x128\n" +
 	"\arollout\x18L \x01(\v2\x1e.troupe.marathon.RolloutRecordR\arollout\x12!\n" +
-	"\fby_operation\x18M \x01(\bR\vbyOperation\x1a:\n" +
+	"\fby_operation\x18M \x01(\bR\vbyOperation\x12 \n" +
+	"\vadmins_only\x18\x82\x01 \x01(\bR\n" +
+	"adminsOnly\x12\x15\n" +
+	"\x05given\x18\x83\x01 \x03(\tR\x05given\x12\x1b\n" +
+	"\bretained\x18\x84\x01 \x03(\tR\bretained\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\bK\x10L\"{\n" +

@@ -23,6 +23,7 @@ const (
 	OptionalLabel         = "TROUPE_OPTIONAL"
 	EntrypointArgsLabel   = "TROUPE_ENTRYPOINT_ARGS"
 	ProfilesLabel         = "TROUPE_PROFILES"
+	NetworksLabel         = "TROUPE_NETWORKS"
 	AnonymousVolumesLabel = "TROUPE_ANONYMOUS_VOLUMES"
 	BuiltImageLabel       = "TROUPE_BUILT_IMAGE"
 	SecretsLabel          = "TROUPE_ROTATED_AT"
@@ -65,6 +66,7 @@ func AppLabels() []AppLabel {
 		{OptionalLabel, byCompose, "is true if a deployment continues after the release has failed"},
 		{EntrypointArgsLabel, byCompose, "is the number of arguments that belong to the entrypoint, which one-off commands keep"},
 		{ProfilesLabel, byCompose, "lists the profiles of the service, with commas"},
+		{NetworksLabel, byCompose, "lists the networks of the service that have a `name`, as `NAME=GROUP` with commas"},
 		{AnonymousVolumesLabel, byCompose + ", or `troupe app run`", "lists the paths at which an app with one instance gets volumes, with colons"},
 		{BuiltImageLabel, byCompose, "contains the key `image` of a service whose image was built instead of pulled"},
 		{SecretsLabel, byCompose, "contains the time of the last change of a secret for which the service was updated, which also selects the values of an uncommitted revision"},

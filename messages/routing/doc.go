@@ -3,7 +3,7 @@
 //
 //	var table routing.Table
 //	table.Apply(change)
-//	db := table.Resolve([]string{"/shop"}, "db")
+//	db := table.Resolve("/shop", []string{"/shop"}, "db")
 //	targets := table.Targets(db.Id, nil)
 //
 // Entries are shared with messages, so they are replaced, never modified.

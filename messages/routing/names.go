@@ -50,3 +50,14 @@ func MemberNames(candidates ...string) (names []string) {
 	}
 	return names
 }
+
+// Home returns the group of a member's definition. It is empty if a client has several groups, and its agent is too old to report it.
+func (m *Member) Home() string {
+	switch {
+	case m.GetService() != "":
+		return path.Dir(m.Service)
+	case m.GetDefinitionGroup() == "" && len(m.GetGroups()) == 1:
+		return m.Groups[0]
+	}
+	return m.GetDefinitionGroup()
+}

@@ -183,9 +183,11 @@ type Member struct {
 	// Names of services take precedence.
 	Names []string `protobuf:"bytes,7,rep,name=names" json:"names,omitempty"`
 	// The named volumes of which it is the single writer. See Table.Apply.
-	Volumes       []*WrittenVolume `protobuf:"bytes,8,rep,name=volumes" json:"volumes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Volumes []*WrittenVolume `protobuf:"bytes,8,rep,name=volumes" json:"volumes,omitempty"`
+	// The group of a client's definition, unless that is its only entry in `groups`. See Member.Home.
+	DefinitionGroup string `protobuf:"bytes,9,opt,name=definition_group,json=definitionGroup" json:"definition_group,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -272,6 +274,13 @@ func (x *Member) GetVolumes() []*WrittenVolume {
 		return x.Volumes
 	}
 	return nil
+}
+
+func (x *Member) GetDefinitionGroup() string {
+	if x != nil {
+		return x.DefinitionGroup
+	}
+	return ""
 }
 
 type WrittenVolume struct {
@@ -1076,7 +1085,7 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\vcertificate\x18\x06 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"9\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06issued\x18\x02 \x01(\x03R\x06issued\"\xf8\x01\n" +
+	"\x06issued\x18\x02 \x01(\x03R\x06issued\"\xa3\x02\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x1a\n" +
@@ -1085,7 +1094,8 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\aservice\x18\x05 \x01(\tR\aservice\x12\x1c\n" +
 	"\twithdrawn\x18\x06 \x01(\bR\twithdrawn\x12\x14\n" +
 	"\x05names\x18\a \x03(\tR\x05names\x127\n" +
-	"\avolumes\x18\b \x03(\v2\x1d.troupe.routing.WrittenVolumeR\avolumes\"?\n" +
+	"\avolumes\x18\b \x03(\v2\x1d.troupe.routing.WrittenVolumeR\avolumes\x12)\n" +
+	"\x10definition_group\x18\t \x01(\tR\x0fdefinitionGroup\"?\n" +
 	"\rWrittenVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bdecision\x18\x02 \x01(\x04R\bdecision\"\xb5\x01\n" +

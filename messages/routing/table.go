@@ -3,6 +3,7 @@ package routing
 import (
 	"maps"
 	"net/netip"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -298,11 +299,20 @@ func (t *Table) Named(name string) []*Service {
 	return lookUp(t.Services, t.named.sorted(strings.ToLower(strings.TrimSuffix(name, "."))))
 }
 
-// Resolve returns the service that a name means for a client in these groups; nil if the client reaches none. The
-// nearest group wins, and within a group an app's own name wins over an alias.
-func (t *Table) Resolve(groups []string, name string) *Service {
+// Resolve returns the service that a name means for a client in these groups; nil if the client reaches none. home is the group of the
+// client's definition, whose services take precedence over those of other projects in a shared network. Otherwise, the nearest group
+// wins, and within a group an app's own name wins over an alias.
+func (t *Table) Resolve(home string, groups []string, name string) *Service {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	candidates := t.Named(name)
+	own := slices.DeleteFunc(slices.Clone(candidates), func(service *Service) bool { return path.Dir(service.Id) != home })
+	if found := nearestService(own, groups, name); found != nil {
+		return found
+	}
+	return nearestService(candidates, groups, name)
+}
+
+func nearestService(candidates []*Service, groups []string, name string) *Service {
 	for _, group := range Visible(groups) {
 		var found *Service
 		for _, service := range candidates {

@@ -47,6 +47,7 @@ var Features = []Feature{
 	PausedJobs,
 	HostPathSnapshots,
 	DeclinedSnapshots,
+	GivenPorts,
 }
 
 // SplitRecords is format 2 of Marathon's state, in which versions and files have their own entries.
@@ -60,6 +61,9 @@ var HostPathSnapshots = Feature{7, "snapshots of host paths", "", Servers | Agen
 
 // DeclinedSnapshots is a record of the snapshotter without settings.
 var DeclinedSnapshots = Feature{7, "declined snapshots", "", Servers}
+
+// GivenPorts are the ports of confined tasks outside their resources, which an earlier master refuses.
+var GivenPorts = Feature{7, "confined apps with ports outside the agents' resources", "", Servers}
 
 // jobFields are the fields of jobs that the original Chronos doesn't know.
 var jobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}

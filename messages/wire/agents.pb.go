@@ -51,9 +51,11 @@ type RegisterAgent struct {
 	// Unset for agents that can't request secrets from the masters.
 	SecretAccess *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	// The agent gives ports outside its resources to tasks that name them; see routing.PortsLabel.
-	NamedPorts    *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NamedPorts *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
+	// The agent runs images, but may fail to run one confined: it lacks an isolator, or uses a Docker engine.
+	LimitsConfinement *bool `protobuf:"varint,121,opt,name=limits_confinement,json=limitsConfinement" json:"limits_confinement,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RegisterAgent) Reset() {
@@ -152,6 +154,13 @@ func (x *RegisterAgent) GetSecretAccess() *SecretAccess {
 func (x *RegisterAgent) GetNamedPorts() bool {
 	if x != nil && x.NamedPorts != nil {
 		return *x.NamedPorts
+	}
+	return false
+}
+
+func (x *RegisterAgent) GetLimitsConfinement() bool {
+	if x != nil && x.LimitsConfinement != nil {
+		return *x.LimitsConfinement
 	}
 	return false
 }
@@ -290,6 +299,8 @@ type ReregisterAgent struct {
 	SecretAccess *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	// As in RegisterAgent.
 	NamedPorts *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
+	// As in RegisterAgent.
+	LimitsConfinement *bool `protobuf:"varint,121,opt,name=limits_confinement,json=limitsConfinement" json:"limits_confinement,omitempty"`
 	// Unset if the agent has no named volumes.
 	Volumes *UpdateVolumes `protobuf:"bytes,140,opt,name=volumes" json:"volumes,omitempty"`
 	// This life of the agent has received CloneRefused since it was last registered.
@@ -436,6 +447,13 @@ func (x *ReregisterAgent) GetSecretAccess() *SecretAccess {
 func (x *ReregisterAgent) GetNamedPorts() bool {
 	if x != nil && x.NamedPorts != nil {
 		return *x.NamedPorts
+	}
+	return false
+}
+
+func (x *ReregisterAgent) GetLimitsConfinement() bool {
+	if x != nil && x.LimitsConfinement != nil {
+		return *x.LimitsConfinement
 	}
 	return false
 }
@@ -1337,7 +1355,7 @@ var File_wire_agents_proto protoreflect.FileDescriptor
 
 const file_wire_agents_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\x1a\x12wire/volumes.proto\"\xa3\x04\n" +
+	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\x1a\x12wire/volumes.proto\"\xd2\x04\n" +
 	"\rRegisterAgent\x12)\n" +
 	"\x05agent\x18\x01 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12I\n" +
@@ -1349,7 +1367,8 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\x0etroupe_version\x18e \x01(\tR\rtroupeVersion\x12>\n" +
 	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12\x1f\n" +
 	"\vnamed_ports\x18x \x01(\bR\n" +
-	"namedPorts\"T\n" +
+	"namedPorts\x12-\n" +
+	"\x12limits_confinement\x18y \x01(\bR\x11limitsConfinement\"T\n" +
 	"\fSecretAccess\x12!\n" +
 	"\ftoken_digest\x18\x01 \x01(\fR\vtokenDigest\x12!\n" +
 	"\fhas_resolver\x18\x02 \x01(\bR\vhasResolver\"}\n" +
@@ -1357,7 +1376,7 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +
 	"\n" +
 	"connection\x18\x02 \x01(\v2\x1c.troupe.wire.AgentConnectionR\n" +
-	"connection\"\xaf\a\n" +
+	"connection\"\xde\a\n" +
 	"\x0fReregisterAgent\x12)\n" +
 	"\x05agent\x18\x02 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12$\n" +
 	"\x05tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\x12=\n" +
@@ -1380,7 +1399,8 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\x0etroupe_version\x18h \x01(\tR\rtroupeVersion\x12>\n" +
 	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12\x1f\n" +
 	"\vnamed_ports\x18x \x01(\bR\n" +
-	"namedPorts\x125\n" +
+	"namedPorts\x12-\n" +
+	"\x12limits_confinement\x18y \x01(\bR\x11limitsConfinement\x125\n" +
 	"\avolumes\x18\x8c\x01 \x01(\v2\x1a.troupe.wire.UpdateVolumesR\avolumes\x12\x1a\n" +
 	"\bis_clone\x18\x8d\x01 \x01(\bR\aisClone\"\x0e\n" +
 	"\fCloneRefused\"\x8c\x01\n" +

@@ -189,7 +189,7 @@ func (m *Marathon) resolveService(from *pb.App, name string) string {
 	if groups == nil {
 		groups = []string{appid.Parent(from.GetId())}
 	}
-	return m.services.link.Services().Resolve(groups, name).GetId()
+	return m.services.link.Services().Resolve(appid.Parent(from.GetId()), groups, name).GetId()
 }
 
 // namesOf returns how clients reach an app; nil if it is not a service.

@@ -4,6 +4,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/porttable"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -59,4 +60,21 @@ func (v *OfMaster) PortFilters() (firewalledOpen, privateClosed bool) {
 	}
 	isComplete := reported > 0 && v.recovering.Len() == 0
 	return firewalledOpen && isComplete, privateClosed && isComplete
+}
+
+// Confinement returns the fields limited_confinement and task_ports of local.ClusterVersions.
+func (v *OfMaster) Confinement() (isLimited bool, taskPorts *mesos.Value_Ranges) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	var all []resources.Range
+	for node := range v.agents.Read {
+		if node.fact == nil {
+			continue
+		}
+		isLimited = isLimited || node.fact.LimitsConfinement || version.Level(node.fact.TroupeVersion) < version.GivenPorts.Level
+		for _, r := range routing.PortRanges(node.fact.Total) {
+			all = append(all, resources.Range{Begin: uint64(r[0]), End: uint64(r[1])})
+		}
+	}
+	return isLimited, resources.NewRanges(all...).Proto()
 }

@@ -232,7 +232,7 @@ func (s *scene) resolves(prefix, name string) string {
 	for _, h := range s.Agents {
 		for _, member := range h.table().MembersOn(h.Machine.AgentID()) {
 			if strings.HasPrefix(member.Instance, prefix) {
-				return h.table().Resolve(member.Groups, name).GetId()
+				return h.table().Resolve(member.Home(), member.Groups, name).GetId()
 			}
 		}
 	}

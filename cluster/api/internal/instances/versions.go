@@ -29,6 +29,7 @@ func (s *Server) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 	for {
 		versions := s.allVersions(r.Context(), framework)
 		versions.Quotas, versions.DeactivatedAgents = s.quotasFor(access.Rights(r)), s.View.DeactivatedAgents()
+		versions.LimitedConfinement, versions.TaskPorts = s.View.Confinement()
 		if s.KindByName(framework) == service.Marathon {
 			versions.Firewalls = s.Firewalls()
 			versions.FirewalledPortsOpen, versions.PrivatePortsClosed = s.View.PortFilters()
