@@ -7,6 +7,7 @@
 package chronos
 
 import (
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
 	reason "github.com/troupe-project/troupe/messages/reason"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -80,7 +81,9 @@ type Refused struct {
 	Status  int32  `protobuf:"varint,1,opt,name=status" json:"status,omitempty"`
 	Message string `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
 	// A code of package calls; empty if the status says it all.
-	Code          string `protobuf:"bytes,3,opt,name=code" json:"code,omitempty"`
+	Code string `protobuf:"bytes,3,opt,name=code" json:"code,omitempty"`
+	// With the code calls.CodeUnaccepted.
+	Consequences  []*consequence.Consequence `protobuf:"bytes,4,rep,name=consequences" json:"consequences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -134,6 +137,13 @@ func (x *Refused) GetCode() string {
 		return x.Code
 	}
 	return ""
+}
+
+func (x *Refused) GetConsequences() []*consequence.Consequence {
+	if x != nil {
+		return x.Consequences
+	}
+	return nil
 }
 
 // Response to changes.
@@ -1504,11 +1514,12 @@ var File_chronos_call_proto protoreflect.FileDescriptor
 
 const file_chronos_call_proto_rawDesc = "" +
 	"\n" +
-	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\x1a\x12local/rights.proto\x1a\x13reason/reason.proto\"O\n" +
+	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\x1a\x1dconsequence/consequence.proto\x1a\x12local/rights.proto\x1a\x13reason/reason.proto\"\x94\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
-	"\x04code\x18\x03 \x01(\tR\x04code\"\x06\n" +
+	"\x04code\x18\x03 \x01(\tR\x04code\x12C\n" +
+	"\fconsequences\x18\x04 \x03(\v2\x1f.troupe.consequence.ConsequenceR\fconsequences\"\x06\n" +
 	"\x04Done\"\xa4\x01\n" +
 	"\x06PutJob\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x1c\n" +
@@ -1620,69 +1631,71 @@ func file_chronos_call_proto_rawDescGZIP() []byte {
 var file_chronos_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_chronos_call_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_chronos_call_proto_goTypes = []any{
-	(ChangeGroup_Action)(0), // 0: troupe.chronos.ChangeGroup.Action
-	(*Refused)(nil),         // 1: troupe.chronos.Refused
-	(*Done)(nil),            // 2: troupe.chronos.Done
-	(*PutJob)(nil),          // 3: troupe.chronos.PutJob
-	(*PlanJobs)(nil),        // 4: troupe.chronos.PlanJobs
-	(*JobsPlanned)(nil),     // 5: troupe.chronos.JobsPlanned
-	(*PlannedJob)(nil),      // 6: troupe.chronos.PlannedJob
-	(*DeleteJob)(nil),       // 7: troupe.chronos.DeleteJob
-	(*ChangeGroup)(nil),     // 8: troupe.chronos.ChangeGroup
-	(*GroupChanged)(nil),    // 9: troupe.chronos.GroupChanged
-	(*FindJobs)(nil),        // 10: troupe.chronos.FindJobs
-	(*JobsFound)(nil),       // 11: troupe.chronos.JobsFound
-	(*JobStatus)(nil),       // 12: troupe.chronos.JobStatus
-	(*RunJob)(nil),          // 13: troupe.chronos.RunJob
-	(*MarkSuccess)(nil),     // 14: troupe.chronos.MarkSuccess
-	(*KillRuns)(nil),        // 15: troupe.chronos.KillRuns
-	(*AddProgress)(nil),     // 16: troupe.chronos.AddProgress
-	(*Progress)(nil),        // 17: troupe.chronos.Progress
-	(*FindMetrics)(nil),     // 18: troupe.chronos.FindMetrics
-	(*MetricsFound)(nil),    // 19: troupe.chronos.MetricsFound
-	(*Notice)(nil),          // 20: troupe.chronos.Notice
-	(*JobsDue)(nil),         // 21: troupe.chronos.JobsDue
-	(*AskDue)(nil),          // 22: troupe.chronos.AskDue
-	(*LaunchDue)(nil),       // 23: troupe.chronos.LaunchDue
-	(*TroublesDue)(nil),     // 24: troupe.chronos.TroublesDue
-	(*KillDue)(nil),         // 25: troupe.chronos.KillDue
-	nil,                     // 26: troupe.chronos.MetricsFound.GaugesEntry
-	nil,                     // 27: troupe.chronos.MetricsFound.CountersEntry
-	(*Job)(nil),             // 28: troupe.chronos.Job
-	(*local.Caller)(nil),    // 29: troupe.local.Caller
-	(*Run)(nil),             // 30: troupe.chronos.Run
-	(*reason.Reason)(nil),   // 31: troupe.reason.Reason
+	(ChangeGroup_Action)(0),         // 0: troupe.chronos.ChangeGroup.Action
+	(*Refused)(nil),                 // 1: troupe.chronos.Refused
+	(*Done)(nil),                    // 2: troupe.chronos.Done
+	(*PutJob)(nil),                  // 3: troupe.chronos.PutJob
+	(*PlanJobs)(nil),                // 4: troupe.chronos.PlanJobs
+	(*JobsPlanned)(nil),             // 5: troupe.chronos.JobsPlanned
+	(*PlannedJob)(nil),              // 6: troupe.chronos.PlannedJob
+	(*DeleteJob)(nil),               // 7: troupe.chronos.DeleteJob
+	(*ChangeGroup)(nil),             // 8: troupe.chronos.ChangeGroup
+	(*GroupChanged)(nil),            // 9: troupe.chronos.GroupChanged
+	(*FindJobs)(nil),                // 10: troupe.chronos.FindJobs
+	(*JobsFound)(nil),               // 11: troupe.chronos.JobsFound
+	(*JobStatus)(nil),               // 12: troupe.chronos.JobStatus
+	(*RunJob)(nil),                  // 13: troupe.chronos.RunJob
+	(*MarkSuccess)(nil),             // 14: troupe.chronos.MarkSuccess
+	(*KillRuns)(nil),                // 15: troupe.chronos.KillRuns
+	(*AddProgress)(nil),             // 16: troupe.chronos.AddProgress
+	(*Progress)(nil),                // 17: troupe.chronos.Progress
+	(*FindMetrics)(nil),             // 18: troupe.chronos.FindMetrics
+	(*MetricsFound)(nil),            // 19: troupe.chronos.MetricsFound
+	(*Notice)(nil),                  // 20: troupe.chronos.Notice
+	(*JobsDue)(nil),                 // 21: troupe.chronos.JobsDue
+	(*AskDue)(nil),                  // 22: troupe.chronos.AskDue
+	(*LaunchDue)(nil),               // 23: troupe.chronos.LaunchDue
+	(*TroublesDue)(nil),             // 24: troupe.chronos.TroublesDue
+	(*KillDue)(nil),                 // 25: troupe.chronos.KillDue
+	nil,                             // 26: troupe.chronos.MetricsFound.GaugesEntry
+	nil,                             // 27: troupe.chronos.MetricsFound.CountersEntry
+	(*consequence.Consequence)(nil), // 28: troupe.consequence.Consequence
+	(*Job)(nil),                     // 29: troupe.chronos.Job
+	(*local.Caller)(nil),            // 30: troupe.local.Caller
+	(*Run)(nil),                     // 31: troupe.chronos.Run
+	(*reason.Reason)(nil),           // 32: troupe.reason.Reason
 }
 var file_chronos_call_proto_depIdxs = []int32{
-	28, // 0: troupe.chronos.PutJob.job:type_name -> troupe.chronos.Job
-	28, // 1: troupe.chronos.PutJob.base:type_name -> troupe.chronos.Job
-	29, // 2: troupe.chronos.PutJob.caller:type_name -> troupe.local.Caller
-	3,  // 3: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
-	29, // 4: troupe.chronos.PlanJobs.caller:type_name -> troupe.local.Caller
-	6,  // 5: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
-	28, // 6: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
-	28, // 7: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
-	29, // 8: troupe.chronos.DeleteJob.caller:type_name -> troupe.local.Caller
-	0,  // 9: troupe.chronos.ChangeGroup.action:type_name -> troupe.chronos.ChangeGroup.Action
-	29, // 10: troupe.chronos.ChangeGroup.caller:type_name -> troupe.local.Caller
-	29, // 11: troupe.chronos.FindJobs.caller:type_name -> troupe.local.Caller
-	12, // 12: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
-	28, // 13: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
-	30, // 14: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
-	30, // 15: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
-	31, // 16: troupe.chronos.JobStatus.reasons:type_name -> troupe.reason.Reason
-	29, // 17: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
-	29, // 18: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
-	29, // 19: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
-	29, // 20: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
-	26, // 21: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
-	27, // 22: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
-	28, // 23: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	28, // 0: troupe.chronos.Refused.consequences:type_name -> troupe.consequence.Consequence
+	29, // 1: troupe.chronos.PutJob.job:type_name -> troupe.chronos.Job
+	29, // 2: troupe.chronos.PutJob.base:type_name -> troupe.chronos.Job
+	30, // 3: troupe.chronos.PutJob.caller:type_name -> troupe.local.Caller
+	3,  // 4: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
+	30, // 5: troupe.chronos.PlanJobs.caller:type_name -> troupe.local.Caller
+	6,  // 6: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
+	29, // 7: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
+	29, // 8: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
+	30, // 9: troupe.chronos.DeleteJob.caller:type_name -> troupe.local.Caller
+	0,  // 10: troupe.chronos.ChangeGroup.action:type_name -> troupe.chronos.ChangeGroup.Action
+	30, // 11: troupe.chronos.ChangeGroup.caller:type_name -> troupe.local.Caller
+	30, // 12: troupe.chronos.FindJobs.caller:type_name -> troupe.local.Caller
+	12, // 13: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
+	29, // 14: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
+	31, // 15: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
+	31, // 16: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
+	32, // 17: troupe.chronos.JobStatus.reasons:type_name -> troupe.reason.Reason
+	30, // 18: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
+	30, // 19: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
+	30, // 20: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
+	30, // 21: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
+	26, // 22: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
+	27, // 23: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
+	29, // 24: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_chronos_call_proto_init() }

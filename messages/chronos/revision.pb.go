@@ -7,6 +7,7 @@
 package chronos
 
 import (
+	_ "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -43,6 +44,8 @@ type RevisionRecord struct {
 	Refusals map[string]string `protobuf:"bytes,10,rep,name=refusals" json:"refusals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Since when the master hasn't listed the revision, in milliseconds since 1970; 0 while it does.
 	Unlisted int64 `protobuf:"varint,11,opt,name=unlisted" json:"unlisted,omitempty"`
+	// The definitions that the jobs in `jobs` and `remove` had before the commit.
+	Former []*Job `protobuf:"bytes,20,rep,name=former" json:"former,omitempty"`
 	// See PrepareRevision.
 	ForSteps      bool `protobuf:"varint,12,opt,name=for_steps,json=forSteps" json:"for_steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -154,6 +157,13 @@ func (x *RevisionRecord) GetUnlisted() int64 {
 		return x.Unlisted
 	}
 	return 0
+}
+
+func (x *RevisionRecord) GetFormer() []*Job {
+	if x != nil {
+		return x.Former
+	}
+	return nil
 }
 
 func (x *RevisionRecord) GetForSteps() bool {
@@ -457,7 +467,7 @@ var File_chronos_revision_proto protoreflect.FileDescriptor
 
 const file_chronos_revision_proto_rawDesc = "" +
 	"\n" +
-	"\x16chronos/revision.proto\x12\x0etroupe.chronos\x1a\x12chronos/call.proto\x1a\x11chronos/job.proto\x1a\x12local/rights.proto\"\xd5\x03\n" +
+	"\x16chronos/revision.proto\x12\x0etroupe.chronos\x1a\x12chronos/call.proto\x1a\x11chronos/job.proto\x1a\x1dconsequence/consequence.proto\x1a\x12local/rights.proto\"\x82\x04\n" +
 	"\x0eRevisionRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x10\n" +
@@ -472,7 +482,8 @@ const file_chronos_revision_proto_rawDesc = "" +
 	"\tcommitted\x18\t \x01(\bR\tcommitted\x12H\n" +
 	"\brefusals\x18\n" +
 	" \x03(\v2,.troupe.chronos.RevisionRecord.RefusalsEntryR\brefusals\x12\x1a\n" +
-	"\bunlisted\x18\v \x01(\x03R\bunlisted\x12\x1b\n" +
+	"\bunlisted\x18\v \x01(\x03R\bunlisted\x12+\n" +
+	"\x06former\x18\x14 \x03(\v2\x13.troupe.chronos.JobR\x06former\x12\x1b\n" +
 	"\tfor_steps\x18\f \x01(\bR\bforSteps\x1a;\n" +
 	"\rRefusalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -537,17 +548,18 @@ var file_chronos_revision_proto_depIdxs = []int32{
 	8,  // 0: troupe.chronos.RevisionRecord.jobs:type_name -> troupe.chronos.Job
 	9,  // 1: troupe.chronos.RevisionRecord.author:type_name -> troupe.local.Caller
 	5,  // 2: troupe.chronos.RevisionRecord.refusals:type_name -> troupe.chronos.RevisionRecord.RefusalsEntry
-	8,  // 3: troupe.chronos.PrepareRevision.jobs:type_name -> troupe.chronos.Job
-	9,  // 4: troupe.chronos.PrepareRevision.caller:type_name -> troupe.local.Caller
-	10, // 5: troupe.chronos.RevisionPrepared.changes:type_name -> troupe.chronos.PlannedJob
-	6,  // 6: troupe.chronos.RevisionPrepared.skipped:type_name -> troupe.chronos.RevisionPrepared.SkippedEntry
-	9,  // 7: troupe.chronos.FindRevision.caller:type_name -> troupe.local.Caller
-	7,  // 8: troupe.chronos.RevisionFound.refusals:type_name -> troupe.chronos.RevisionFound.RefusalsEntry
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	8,  // 3: troupe.chronos.RevisionRecord.former:type_name -> troupe.chronos.Job
+	8,  // 4: troupe.chronos.PrepareRevision.jobs:type_name -> troupe.chronos.Job
+	9,  // 5: troupe.chronos.PrepareRevision.caller:type_name -> troupe.local.Caller
+	10, // 6: troupe.chronos.RevisionPrepared.changes:type_name -> troupe.chronos.PlannedJob
+	6,  // 7: troupe.chronos.RevisionPrepared.skipped:type_name -> troupe.chronos.RevisionPrepared.SkippedEntry
+	9,  // 8: troupe.chronos.FindRevision.caller:type_name -> troupe.local.Caller
+	7,  // 9: troupe.chronos.RevisionFound.refusals:type_name -> troupe.chronos.RevisionFound.RefusalsEntry
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_chronos_revision_proto_init() }

@@ -29,6 +29,8 @@ const (
 	LeaveData = "leave-data"
 	// SecondWriter means that several programs write to the same files.
 	SecondWriter = "second-writer"
+	// RevertImage means that a rollback runs an earlier image on files that a later one may have converted.
+	RevertImage = "revert-image"
 	// LoseMajority means that a replicated database may lose writes or stay down.
 	LoseMajority = "lose-majority"
 	// LoseAccess means that a user can no longer use the cluster.
@@ -42,7 +44,7 @@ const (
 )
 
 // Kinds lists all kinds.
-var Kinds = []string{DeleteData, LeaveData, SecondWriter, LoseMajority, LoseAccess, ClosePort, ExposeSecret, DropOverride}
+var Kinds = []string{DeleteData, LeaveData, SecondWriter, RevertImage, LoseMajority, LoseAccess, ClosePort, ExposeSecret, DropOverride}
 
 // New returns a consequence with a formatted text.
 func New(kind, subject, format string, args ...any) *Consequence {
@@ -77,6 +79,17 @@ func (a *Acceptance) Missing(all []*Consequence) (missing []*Consequence) {
 		}
 	}
 	return missing
+}
+
+// Forced returns the acceptance of a forced rollback. It also contains the consequences that concern files without deleting them.
+func (a *Acceptance) Forced(all []*Consequence) *Acceptance {
+	forced := &Acceptance{Keys: slices.Clone(a.GetKeys())}
+	for _, c := range all {
+		if c.Kind == LeaveData || c.Kind == SecondWriter || c.Kind == RevertImage {
+			forced.Keys = append(forced.Keys, c.Key())
+		}
+	}
+	return forced
 }
 
 // None is the header of a request that accepts nothing. Proxies may drop an empty header.

@@ -571,6 +571,12 @@ type AppRecord struct {
 	Rollout *RolloutRecord `protobuf:"bytes,76,opt,name=rollout" json:"rollout,omitempty"`
 	// An operation has requested the latest configuration, so its rollout holds slots.
 	ByOperation *bool `protobuf:"varint,77,opt,name=by_operation,json=byOperation" json:"by_operation,omitempty"`
+	// The crashes of the running configuration, if they have begun soon after its deployment.
+	EarlyCrashes *EarlyCrashes `protobuf:"bytes,40,opt,name=early_crashes,json=earlyCrashes" json:"early_crashes,omitempty"`
+	// The versions in `failed` that had such crashes when they were replaced.
+	Crashed []string `protobuf:"bytes,41,rep,name=crashed" json:"crashed,omitempty"`
+	// The last restart for a new value of a secret.
+	SecretRestart *SecretRestart `protobuf:"bytes,42,opt,name=secret_restart,json=secretRestart" json:"secret_restart,omitempty"`
 	// The app is a service of Compose that an admin of / has created, and no deployer has changed.
 	// Its needs decide whether it stays confined.
 	AdminsOnly *bool `protobuf:"varint,130,opt,name=admins_only,json=adminsOnly" json:"admins_only,omitempty"`
@@ -780,6 +786,27 @@ func (x *AppRecord) GetByOperation() bool {
 	return false
 }
 
+func (x *AppRecord) GetEarlyCrashes() *EarlyCrashes {
+	if x != nil {
+		return x.EarlyCrashes
+	}
+	return nil
+}
+
+func (x *AppRecord) GetCrashed() []string {
+	if x != nil {
+		return x.Crashed
+	}
+	return nil
+}
+
+func (x *AppRecord) GetSecretRestart() *SecretRestart {
+	if x != nil {
+		return x.SecretRestart
+	}
+	return nil
+}
+
 func (x *AppRecord) GetAdminsOnly() bool {
 	if x != nil && x.AdminsOnly != nil {
 		return *x.AdminsOnly
@@ -801,6 +828,119 @@ func (x *AppRecord) GetRetained() []string {
 	return nil
 }
 
+type EarlyCrashes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// VersionInfo.last_config_change_at
+	Configuration *string `protobuf:"bytes,1,opt,name=configuration" json:"configuration,omitempty"`
+	Count         *int32  `protobuf:"varint,2,opt,name=count" json:"count,omitempty"`
+	LastAt        *string `protobuf:"bytes,3,opt,name=last_at,json=lastAt" json:"last_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EarlyCrashes) Reset() {
+	*x = EarlyCrashes{}
+	mi := &file_marathon_deployment_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EarlyCrashes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EarlyCrashes) ProtoMessage() {}
+
+func (x *EarlyCrashes) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EarlyCrashes.ProtoReflect.Descriptor instead.
+func (*EarlyCrashes) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *EarlyCrashes) GetConfiguration() string {
+	if x != nil && x.Configuration != nil {
+		return *x.Configuration
+	}
+	return ""
+}
+
+func (x *EarlyCrashes) GetCount() int32 {
+	if x != nil && x.Count != nil {
+		return *x.Count
+	}
+	return 0
+}
+
+func (x *EarlyCrashes) GetLastAt() string {
+	if x != nil && x.LastAt != nil {
+		return *x.LastAt
+	}
+	return ""
+}
+
+type SecretRestart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       *string                `protobuf:"bytes,1,opt,name=version" json:"version,omitempty"`
+	Secrets       []string               `protobuf:"bytes,2,rep,name=secrets" json:"secrets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretRestart) Reset() {
+	*x = SecretRestart{}
+	mi := &file_marathon_deployment_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretRestart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretRestart) ProtoMessage() {}
+
+func (x *SecretRestart) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretRestart.ProtoReflect.Descriptor instead.
+func (*SecretRestart) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SecretRestart) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *SecretRestart) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
 // The image to which a name refers in one configuration of an app.
 type ImageRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -816,7 +956,7 @@ type ImageRecord struct {
 
 func (x *ImageRecord) Reset() {
 	*x = ImageRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[8]
+	mi := &file_marathon_deployment_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +968,7 @@ func (x *ImageRecord) String() string {
 func (*ImageRecord) ProtoMessage() {}
 
 func (x *ImageRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[8]
+	mi := &file_marathon_deployment_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +981,7 @@ func (x *ImageRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRecord.ProtoReflect.Descriptor instead.
 func (*ImageRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{8}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImageRecord) GetConfiguration() string {
@@ -921,7 +1061,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xf4\b\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x99\n" +
+	"\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -946,14 +1087,24 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\aretried\x18, \x01(\x05R\aretried\x12\x1c\n" +
 	"\tcompleted\x18\x1b \x03(\tR\tcompleted\x128\n" +
 	"\arollout\x18L \x01(\v2\x1e.troupe.marathon.RolloutRecordR\arollout\x12!\n" +
-	"\fby_operation\x18M \x01(\bR\vbyOperation\x12 \n" +
+	"\fby_operation\x18M \x01(\bR\vbyOperation\x12B\n" +
+	"\rearly_crashes\x18( \x01(\v2\x1d.troupe.marathon.EarlyCrashesR\fearlyCrashes\x12\x18\n" +
+	"\acrashed\x18) \x03(\tR\acrashed\x12E\n" +
+	"\x0esecret_restart\x18* \x01(\v2\x1e.troupe.marathon.SecretRestartR\rsecretRestart\x12 \n" +
 	"\vadmins_only\x18\x82\x01 \x01(\bR\n" +
 	"adminsOnly\x12\x15\n" +
 	"\x05given\x18\x83\x01 \x03(\tR\x05given\x12\x1b\n" +
 	"\bretained\x18\x84\x01 \x03(\tR\bretained\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\bK\x10L\"{\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\bK\x10L\"c\n" +
+	"\fEarlyCrashes\x12$\n" +
+	"\rconfiguration\x18\x01 \x01(\tR\rconfiguration\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x05R\x05count\x12\x17\n" +
+	"\alast_at\x18\x03 \x01(\tR\x06lastAt\"C\n" +
+	"\rSecretRestart\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x18\n" +
+	"\asecrets\x18\x02 \x03(\tR\asecrets\"{\n" +
 	"\vImageRecord\x12$\n" +
 	"\rconfiguration\x18\x01 \x01(\tR\rconfiguration\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -972,7 +1123,7 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
@@ -982,41 +1133,45 @@ var file_marathon_deployment_proto_goTypes = []any{
 	(*Abort)(nil),                // 5: troupe.marathon.Abort
 	(*Rebalancing)(nil),          // 6: troupe.marathon.Rebalancing
 	(*AppRecord)(nil),            // 7: troupe.marathon.AppRecord
-	(*ImageRecord)(nil),          // 8: troupe.marathon.ImageRecord
-	nil,                          // 9: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	nil,                          // 10: troupe.marathon.AppRecord.AuthorsEntry
-	(*ReadinessCheckResult)(nil), // 11: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 12: troupe.marathon.App
-	(*Leaving)(nil),              // 13: troupe.marathon.Leaving
-	(*TaskFailure)(nil),          // 14: troupe.marathon.TaskFailure
-	(*Preemption)(nil),           // 15: troupe.marathon.Preemption
-	(*RolloutRecord)(nil),        // 16: troupe.marathon.RolloutRecord
-	(*durationpb.Duration)(nil),  // 17: google.protobuf.Duration
+	(*EarlyCrashes)(nil),         // 8: troupe.marathon.EarlyCrashes
+	(*SecretRestart)(nil),        // 9: troupe.marathon.SecretRestart
+	(*ImageRecord)(nil),          // 10: troupe.marathon.ImageRecord
+	nil,                          // 11: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	nil,                          // 12: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 13: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 14: troupe.marathon.App
+	(*Leaving)(nil),              // 15: troupe.marathon.Leaving
+	(*TaskFailure)(nil),          // 16: troupe.marathon.TaskFailure
+	(*Preemption)(nil),           // 17: troupe.marathon.Preemption
+	(*RolloutRecord)(nil),        // 18: troupe.marathon.RolloutRecord
+	(*durationpb.Duration)(nil),  // 19: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	11, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	13, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	12, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
-	9,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	14, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	11, // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
 	4,  // 7: troupe.marathon.DeploymentRecord.replacements:type_name -> troupe.marathon.Replacement
-	13, // 8: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
-	12, // 9: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	10, // 10: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
-	14, // 11: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	15, // 12: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	15, // 8: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
+	14, // 9: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	12, // 10: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	16, // 11: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	17, // 12: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
 	5,  // 13: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
 	6,  // 14: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
-	8,  // 15: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
-	16, // 16: troupe.marathon.AppRecord.rollout:type_name -> troupe.marathon.RolloutRecord
-	17, // 17: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	10, // 15: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
+	18, // 16: troupe.marathon.AppRecord.rollout:type_name -> troupe.marathon.RolloutRecord
+	8,  // 17: troupe.marathon.AppRecord.early_crashes:type_name -> troupe.marathon.EarlyCrashes
+	9,  // 18: troupe.marathon.AppRecord.secret_restart:type_name -> troupe.marathon.SecretRestart
+	19, // 19: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -1034,7 +1189,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -36,7 +36,7 @@ const (
 	StartOperation_STOP    StartOperation_Kind = 2
 	StartOperation_START   StartOperation_Kind = 3
 	StartOperation_RESTART StartOperation_Kind = 4
-	// Restores `version` of the one app in `apps`.
+	// Restores `version` of the one app in `apps`, or cancels `deployment`.
 	StartOperation_ROLLBACK StartOperation_Kind = 5
 	// Promotes the canaries of the one app in `apps`.
 	StartOperation_PROMOTE StartOperation_Kind = 6
@@ -227,7 +227,7 @@ const (
 	Note_HOLDS_PORT Note_Kind = 3
 	// The app keeps its side of a move of a published port, whose other side has failed.
 	Note_MOVED_PORT Note_Kind = 4
-	// The rollback of a revision skips the app, because it has become ready on a writable volume with a new image.
+	// A rollback skips the app, because it has become ready on a writable volume with a new image.
 	Note_NEW_IMAGE_ON_VOLUME Note_Kind = 5
 )
 
@@ -664,6 +664,10 @@ type StartOperation struct {
 	Settings *ChangeApps `protobuf:"bytes,12,opt,name=settings" json:"settings,omitempty"`
 	// For RESTART; see AppChange.together.
 	Together bool `protobuf:"varint,13,opt,name=together" json:"together,omitempty"`
+	// Without `rollback`: restore the state before a failed update, if that is certainly harmless.
+	RollbackIfHarmless bool `protobuf:"varint,14,opt,name=rollback_if_harmless,json=rollbackIfHarmless" json:"rollback_if_harmless,omitempty"`
+	// For ROLLBACK: the ID of a deployment in progress.
+	Deployment string `protobuf:"bytes,15,opt,name=deployment" json:"deployment,omitempty"`
 	// For APPLY: the operation starts this revision of a project.
 	Revision *RevisionRequest `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
 	// For APPLY. Marathon adds the steps for the jobs of `group` itself.
@@ -795,6 +799,20 @@ func (x *StartOperation) GetTogether() bool {
 		return x.Together
 	}
 	return false
+}
+
+func (x *StartOperation) GetRollbackIfHarmless() bool {
+	if x != nil {
+		return x.RollbackIfHarmless
+	}
+	return false
+}
+
+func (x *StartOperation) GetDeployment() string {
+	if x != nil {
+		return x.Deployment
+	}
+	return ""
 }
 
 func (x *StartOperation) GetRevision() *RevisionRequest {
@@ -1368,9 +1386,11 @@ type Part struct {
 	// The last progress, or the failure.
 	Since string `protobuf:"bytes,13,opt,name=since" json:"since,omitempty"`
 	// Why the part hasn't ended, although it has made no progress within the timeout.
-	Hold          *Hold    `protobuf:"bytes,14,opt,name=hold" json:"hold,omitempty"`
-	Failure       *Failure `protobuf:"bytes,15,opt,name=failure" json:"failure,omitempty"`
-	Refusal       *Refused `protobuf:"bytes,16,opt,name=refusal" json:"refusal,omitempty"`
+	Hold    *Hold    `protobuf:"bytes,14,opt,name=hold" json:"hold,omitempty"`
+	Failure *Failure `protobuf:"bytes,15,opt,name=failure" json:"failure,omitempty"`
+	Refusal *Refused `protobuf:"bytes,16,opt,name=refusal" json:"refusal,omitempty"`
+	// Why StartOperation.rollback_if_harmless hasn't undone the failed part, as a clause.
+	Kept          string `protobuf:"bytes,17,opt,name=kept" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1510,6 +1530,13 @@ func (x *Part) GetRefusal() *Refused {
 	return nil
 }
 
+func (x *Part) GetKept() string {
+	if x != nil {
+		return x.Kept
+	}
+	return ""
+}
+
 type GatedDeployment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -1624,14 +1651,16 @@ func (x *Hold) GetAppId() string {
 }
 
 type Failure struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          Failure_Kind           `protobuf:"varint,1,opt,name=kind,enum=troupe.marathon.Failure_Kind" json:"kind,omitempty"`
-	AppId         string                 `protobuf:"bytes,2,opt,name=app_id,json=appId" json:"app_id,omitempty"`
-	Task          *TaskFailure           `protobuf:"bytes,3,opt,name=task" json:"task,omitempty"`
-	Count         int32                  `protobuf:"varint,4,opt,name=count" json:"count,omitempty"`
-	Abort         *Abort                 `protobuf:"bytes,5,opt,name=abort" json:"abort,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  Failure_Kind           `protobuf:"varint,1,opt,name=kind,enum=troupe.marathon.Failure_Kind" json:"kind,omitempty"`
+	AppId string                 `protobuf:"bytes,2,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Task  *TaskFailure           `protobuf:"bytes,3,opt,name=task" json:"task,omitempty"`
+	Count int32                  `protobuf:"varint,4,opt,name=count" json:"count,omitempty"`
+	Abort *Abort                 `protobuf:"bytes,5,opt,name=abort" json:"abort,omitempty"`
+	// The version that a rollback of the app would restore; empty if none would help.
+	WorkingVersion string `protobuf:"bytes,6,opt,name=working_version,json=workingVersion" json:"working_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Failure) Reset() {
@@ -1697,6 +1726,13 @@ func (x *Failure) GetAbort() *Abort {
 		return x.Abort
 	}
 	return nil
+}
+
+func (x *Failure) GetWorkingVersion() string {
+	if x != nil {
+		return x.WorkingVersion
+	}
+	return ""
 }
 
 // An app or a pod in a part.
@@ -2032,7 +2068,7 @@ var File_marathon_operation_proto protoreflect.FileDescriptor
 
 const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\x1a\x1breferences/references.proto\"\xb9\x06\n" +
+	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\x1a\x1breferences/references.proto\"\x8b\a\n" +
 	"\x0eStartOperation\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.troupe.marathon.StartOperation.KindR\x04kind\x124\n" +
 	"\achanges\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x16\n" +
@@ -2047,7 +2083,11 @@ const file_marathon_operation_proto_rawDesc = "" +
 	" \x01(\bR\brollback\x123\n" +
 	"\atimeout\x18\v \x01(\v2\x19.google.protobuf.DurationR\atimeout\x127\n" +
 	"\bsettings\x18\f \x01(\v2\x1b.troupe.marathon.ChangeAppsR\bsettings\x12\x1a\n" +
-	"\btogether\x18\r \x01(\bR\btogether\x12<\n" +
+	"\btogether\x18\r \x01(\bR\btogether\x120\n" +
+	"\x14rollback_if_harmless\x18\x0e \x01(\bR\x12rollbackIfHarmless\x12\x1e\n" +
+	"\n" +
+	"deployment\x18\x0f \x01(\tR\n" +
+	"deployment\x12<\n" +
 	"\brevision\x18\x14 \x01(\v2 .troupe.marathon.RevisionRequestR\brevision\x124\n" +
 	"\x05steps\x18\x1e \x03(\v2\x1e.troupe.marathon.OperationStepR\x05steps\x12\x17\n" +
 	"\adry_run\x18\x1f \x01(\bR\x06dryRun\x12,\n" +
@@ -2126,7 +2166,7 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"HOLDS_PORT\x10\x03\x12\x0e\n" +
 	"\n" +
 	"MOVED_PORT\x10\x04\x12\x17\n" +
-	"\x13NEW_IMAGE_ON_VOLUME\x10\x05\"\xc0\x05\n" +
+	"\x13NEW_IMAGE_ON_VOLUME\x10\x05\"\xd4\x05\n" +
 	"\x04Part\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.troupe.marathon.Part.StateR\x05state\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.troupe.marathon.TargetR\atargets\x12\x14\n" +
@@ -2143,7 +2183,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\x05since\x18\r \x01(\tR\x05since\x12)\n" +
 	"\x04hold\x18\x0e \x01(\v2\x15.troupe.marathon.HoldR\x04hold\x122\n" +
 	"\afailure\x18\x0f \x01(\v2\x18.troupe.marathon.FailureR\afailure\x122\n" +
-	"\arefusal\x18\x10 \x01(\v2\x18.troupe.marathon.RefusedR\arefusal\"q\n" +
+	"\arefusal\x18\x10 \x01(\v2\x18.troupe.marathon.RefusedR\arefusal\x12\x12\n" +
+	"\x04kept\x18\x11 \x01(\tR\x04kept\"q\n" +
 	"\x05State\x12\v\n" +
 	"\aWAITING\x10\x00\x12\r\n" +
 	"\tDEPLOYING\x10\x01\x12\v\n" +
@@ -2168,13 +2209,14 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\"-\n" +
 	"\x04Kind\x12\r\n" +
 	"\tLOST_HOST\x10\x00\x12\x16\n" +
-	"\x12STARTING_ON_VOLUME\x10\x01\"\xd5\x02\n" +
+	"\x12STARTING_ON_VOLUME\x10\x01\"\xfe\x02\n" +
 	"\aFailure\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.troupe.marathon.Failure.KindR\x04kind\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x120\n" +
 	"\x04task\x18\x03 \x01(\v2\x1c.troupe.marathon.TaskFailureR\x04task\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x05R\x05count\x12,\n" +
-	"\x05abort\x18\x05 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\"\x89\x01\n" +
+	"\x05abort\x18\x05 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12'\n" +
+	"\x0fworking_version\x18\x06 \x01(\tR\x0eworkingVersion\"\x89\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aCRASHED\x10\x00\x12\v\n" +
 	"\aSTALLED\x10\x01\x12\v\n" +
