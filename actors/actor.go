@@ -43,15 +43,20 @@ type Context interface {
 	// that has fired has no effect.
 	Cancel(t Timer)
 
-	// Spawn starts a child actor of a registered kind. The name must be unique within the node, such as "executor-7". A
-	// child stops before its parent, and siblings stop in any order.
+	// Spawn starts a child actor of a registered kind. The name is any text that is unique within the node, such as
+	// "executor-7". A child stops before its parent, and siblings stop in any order.
+	//
+	// After Stop of a child, its name can be used again at once. Later messages and watches then refer to the new
+	// child, which starts when the former one has ended.
 	Spawn(name string, kind Kind, config Message) PID
 	// Watch requests *local.ActorTerminated when `pid` stops or doesn't exist, and *local.NodeDisconnected when the
-	// connection to its node is lost. One of them is sent once and ends the watch.
+	// connection to its node is lost. One of them is sent once and ends the watch. A watch replaces an earlier one of
+	// the same PID.
 	Watch(pid PID)
 	// Unwatch cancels a watch. A notification that was already sent may still arrive.
 	Unwatch(pid PID)
-	// Stop stops the actor `pid` of this node, which may be Self, after its current message.
+	// Stop stops the actor `pid` of this node, which may be Self, after its current message. To let it handle its
+	// waiting messages first, send it *local.PoisonPill instead.
 	Stop(pid PID)
 
 	// NewID returns a random UUID as text. It is the only source of randomness; see Dice.
@@ -74,6 +79,9 @@ type Spec struct {
 	// New constructs the actor from the message that was passed to Spawn. It must not fail or do I/O. The actor becomes
 	// active when it receives *local.Started.
 	New func(config Message) Actor
+	// Adapter, if set, makes this a kind of adapter: the live runtime runs its result, and New constructs the stand-in
+	// for simulations. The adapter receives *local.Started first. If it is an io.Closer, it is closed when its life ends.
+	Adapter func(config Message) Adapter
 	// OnPanic is the supervision policy. The zero value restarts the actor.
 	OnPanic Policy
 	// Children contains kinds that only this actor and its descendants can spawn. They take precedence over the kinds

@@ -3,8 +3,10 @@ package actors
 import (
 	"fmt"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // PID is the address of an actor. PIDs are comparable, and printed like the UPIDs of libprocess:
@@ -27,7 +29,7 @@ func (p PID) String() string {
 	if p.IsZero() {
 		return ""
 	}
-	return p.Name + "@" + p.Address
+	return EscapeName(p.Name) + "@" + p.Address
 }
 
 // Text returns name@address#incarnation, which ParsePID parses to an equal PID.
@@ -38,12 +40,50 @@ func (p PID) Text() string {
 	return p.String() + "#" + strconv.FormatUint(p.Incarnation, 16)
 }
 
-// ValidateName returns an error for names that couldn't be parsed in a PID.
+// ValidateName returns an error for the empty name, which no actor can have.
 func ValidateName(name string) error {
-	if name == "" || strings.ContainsAny(name, "@# \t\r\n") {
-		return fmt.Errorf("%w: an actor's name must not be empty or contain @, # or white space: %q", ErrInvalidPID, name)
+	if name == "" {
+		return fmt.Errorf("%w: an actor's name must not be empty", ErrInvalidPID)
 	}
 	return nil
+}
+
+// EscapeName returns a name as it appears in the text of a PID and between nodes. Separators, control characters and
+// invalid UTF-8 are percent-encoded: "ann@example.com" becomes "ann%40example.com".
+func EscapeName(name string) string {
+	if !strings.ContainsFunc(name, needsEscape) {
+		return name
+	}
+	var escaped []byte
+	for name != "" {
+		r, size := utf8.DecodeRuneInString(name)
+		if needsEscape(r) {
+			escaped, size = fmt.Appendf(escaped, "%%%02X", name[0]), 1
+		} else {
+			escaped = append(escaped, name[:size]...)
+		}
+		name = name[size:]
+	}
+	return string(escaped)
+}
+
+func needsEscape(r rune) bool {
+	switch r {
+	case '@', '#', '%', utf8.RuneError:
+		return true
+	}
+	return r <= ' '
+}
+
+// UnescapeName reverses EscapeName. It returns a text with an invalid escape sequence unchanged.
+func UnescapeName(text string) string {
+	if !strings.Contains(text, "%") {
+		return text
+	}
+	if name, err := url.PathUnescape(text); err == nil {
+		return name
+	}
+	return text
 }
 
 // ParsePID parses name@host:port with an optional #incarnation in hexadecimal. An empty text returns the zero PID.
@@ -58,7 +98,7 @@ func ParsePID(text string) (PID, error) {
 	if _, port, err := net.SplitHostPort(address); err != nil || port == "" {
 		return PID{}, fmt.Errorf("%w %q: expected host:port after the @", ErrInvalidPID, text)
 	}
-	pid := PID{Name: name, Address: address}
+	pid := PID{Name: UnescapeName(name), Address: address}
 	if incarnation != "" {
 		n, err := strconv.ParseUint(incarnation[1:], 16, 64)
 		if err != nil {
@@ -72,7 +112,7 @@ func ParsePID(text string) (PID, error) {
 // NameOf returns the actor's name in the text of a PID, without validating it.
 func NameOf(pid string) string {
 	name, _, _ := splitPID(pid)
-	return name
+	return UnescapeName(name)
 }
 
 // AddressOf returns the host:port in the text of a PID, without validating it; empty if there is none.

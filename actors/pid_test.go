@@ -78,3 +78,18 @@ func FuzzParsePID(f *testing.F) {
 		}
 	})
 }
+
+func TestAnyNameSurvivesText(t *testing.T) {
+	for name, want := range map[string]string{
+		"session-ann@example.com": "session-ann%40example.com",
+		"cart/zoë #2\n":           "cart/zoë%20%232%0A",
+		"100%40":                  "100%2540",
+		"\xff\uFFFD":              "%FF%EF%BF%BD",
+	} {
+		pid := actors.PID{Name: name, Address: "host:1", Incarnation: 2}
+		parsed, err := actors.ParsePID(pid.Text())
+		if pid.Text() != want+"@host:1#2" || parsed != pid || err != nil || actors.NameOf(pid.Text()) != name {
+			t.Errorf("%q has the text %q, which parses to %q, %v", name, pid.Text(), parsed.Name, err)
+		}
+	}
+}

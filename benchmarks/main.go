@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/actors/live"
 	"github.com/troupe-project/troupe/benchmarks/internal/report"
 )
 
@@ -103,6 +104,7 @@ func (s size) times(usual int) int {
 var standard = size{agents: 10_000, tasks: 100_000, imageSize: 327, volumeSize: 2048}
 
 func main() {
+	live.ShrinkRegistries() // for the thousands of nodes of a simulated fleet
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
 	if err := newCommand().ExecuteContext(ctx); err != nil {

@@ -49,6 +49,9 @@ func (r *Runtime) Start() Effects { return r.Receive(actors.PID{}, &local.Starte
 
 // Receive delivers one message and returns the effects of that turn. A stopped actor receives nothing.
 func (r *Runtime) Receive(from actors.PID, msg actors.Message) Effects {
+	if _, poisoned := msg.(*local.PoisonPill); poisoned {
+		r.stopped, r.timers = true, nil
+	}
 	if r.stopped {
 		return nil
 	}

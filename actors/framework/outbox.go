@@ -53,6 +53,13 @@ func (o *outbox) endTurn(ctx actors.Context, changes uint64, references *publish
 	}
 }
 
+// Stop stops an actor of this node after its current message. It drops the messages to that actor that Send still holds,
+// so that they don't reach a successor with the same name.
+func (s *Session) Stop(pid actors.PID) {
+	s.framework.outbox.withdraw(pid)
+	s.Context.Stop(pid)
+}
+
 // withdraw removes all messages to a receiver.
 func (o *outbox) withdraw(to actors.PID) {
 	o.letters = slices.DeleteFunc(o.letters, func(l letter) bool { return l.to == to })

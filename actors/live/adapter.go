@@ -1,10 +1,8 @@
 package live
 
 import (
-	"context"
 	"fmt"
 	"runtime/debug"
-	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -16,19 +14,15 @@ import (
 // adapter runs an actors.Adapter with a queue, and a goroutine while the queue isn't empty. It implements Messenger,
 // and protoactor's Process so that actors can send messages to it.
 type adapter struct {
-	node *Node
-	self *reference
+	endpoint
 	impl actors.Adapter
 	done chan struct{} // closed after the adapter is closed and Receive has returned
 
-	mu       sync.Mutex
+	// These fields are protected by the endpoint's lock.
 	incoming []any
 	running  bool
-	closed   bool
 	ending   *local.ActorTerminated // set together with closed
-	watching watches.Targets
 	watchers watchers
-	known    references
 }
 
 var (
@@ -36,52 +30,20 @@ var (
 	_ actor.Process    = (*adapter)(nil)
 )
 
-// Open starts an adapter. It fails with ErrNameTaken, or with ErrInvalidPID if the name is not valid in an address.
+// Open starts an adapter. It fails with ErrNameTaken, or with ErrInvalidPID if the name is empty.
 func (n *Node) Open(name string, impl actors.Adapter) (actors.Messenger, error) {
 	if err := actors.ValidateName(name); err != nil {
 		return nil, fmt.Errorf("open: %w", err)
 	}
-	a := &adapter{node: n, self: n.refer(n.PID(name)), impl: impl, done: make(chan struct{})}
-	a.known.node = n
+	a := &adapter{impl: impl, done: make(chan struct{})}
+	a.node, a.self, a.known.node = n, n.refer(n.PID(name)), n
 	n.mu.Lock() // before others can find it: it may end after its first message, and must be registered by then
 	defer n.mu.Unlock()
-	if _, absent := n.system.ProcessRegistry.Add(a, name); !absent {
+	if _, absent := n.system.ProcessRegistry.Add(a, a.self.proto.Id); !absent {
 		return nil, fmt.Errorf("open %s: %w", name, actors.ErrNameTaken)
 	}
 	n.adapters[a] = struct{}{}
 	return a, nil
-}
-
-func (a *adapter) Self() actors.PID { return a.self.pid }
-
-func (a *adapter) Open(name string, impl actors.Adapter) (actors.Messenger, error) {
-	return a.node.Open(name, impl)
-}
-
-func (a *adapter) Send(to actors.PID, msg actors.Message) {
-	a.node.deliver(a.self, a.find(to), msg)
-}
-
-func (a *adapter) find(pid actors.PID) *reference {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.known.find(pid)
-}
-
-func (a *adapter) Ask(ctx context.Context, to actors.PID, msg actors.Message) (actors.Message, error) {
-	return a.node.ask(ctx, a.find(to), msg)
-}
-
-func (a *adapter) Watch(pid actors.PID) {
-	a.mu.Lock()
-	if a.closed {
-		a.mu.Unlock()
-		return
-	}
-	target := a.known.find(pid)
-	a.watching.Add(target.pid, pid)
-	a.mu.Unlock()
-	a.node.watch(a.self, target)
 }
 
 func (a *adapter) Close() { a.close(&local.ActorTerminated{Pid: a.self.pid.Text()}) }
@@ -104,7 +66,7 @@ func (a *adapter) close(ending *local.ActorTerminated) {
 	for pid := range watched {
 		a.node.unwatch(a.self, a.node.refer(pid))
 	}
-	watchers.tell(a.node, ending)
+	watchers.tell(a.node, ending, nil)
 	for _, message := range dropped {
 		a.lose(message)
 	}
@@ -154,7 +116,7 @@ func (a *adapter) SendSystemMessage(_ *actor.PID, message any) {
 	switch message := message.(type) {
 	case *actor.Watch:
 		if ending := a.addWatcher(message.Watcher); ending != nil {
-			a.node.notify(message.Watcher, ending)
+			a.node.notify(message.Watcher, ending, nil)
 		}
 	case *actor.Unwatch:
 		a.mu.Lock()
@@ -220,7 +182,11 @@ func (a *adapter) receive(message any) {
 		a.lose(message)
 		return
 	}
-	if msg == nil {
+	switch msg.(type) {
+	case nil:
+		return
+	case *local.PoisonPill:
+		a.Close()
 		return
 	}
 	defer func() {

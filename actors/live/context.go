@@ -1,8 +1,6 @@
 package live
 
 import (
-	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -51,7 +49,7 @@ func (s *shell) send(to *reference, msg actors.Message) {
 }
 
 func (s *shell) After(d time.Duration, msg actors.Message) actors.Timer {
-	id := s.timers.set(s.node.system.Root, s.self.proto, d, msg)
+	id := s.timers.set(&s.mailbox, d, msg)
 	if s.tape != nil {
 		s.tape.TimerSet(id, d, msg)
 	}
@@ -75,12 +73,10 @@ func (s *shell) Spawn(name string, kind actors.Kind, config actors.Message) acto
 		s.tape.ChildSpawned(child.self.pid, kind, config)
 	}
 	child.parent = s
-	s.children.Add(1)
-	if _, err := s.proto.SpawnNamed(child.props(), name); err != nil {
-		s.children.Done()
-		panic(fmt.Errorf("spawn %s: %w", name, errors.Join(actors.ErrNameTaken, err)))
+	if err := s.node.enter(child); err != nil {
+		panic(err)
 	}
-	s.node.remember(child)
+	child.start(s.proto)
 	return child.self.pid
 }
 
@@ -99,7 +95,23 @@ func (s *shell) Watch(pid actors.PID) {
 	}
 	target := s.references.find(pid)
 	s.watching.Add(target.pid, pid)
+	if !target.foreign {
+		if neighbor := s.node.find(pid.Name); neighbor != nil {
+			s.watchNeighbor(neighbor)
+			return
+		}
+		delete(s.watched, pid.Name)
+	}
 	s.node.watch(s.self, target)
+}
+
+// watchNeighbor watches an actor of this node, and notes which one it is: its name may pass to a successor.
+func (s *shell) watchNeighbor(target *shell) {
+	if s.watched == nil {
+		s.watched = map[string]*shell{}
+	}
+	s.watched[target.self.pid.Name] = target
+	target.mailbox.PostSystemMessage(&actor.Watch{Watcher: s.self.proto})
 }
 
 func (s *shell) Unwatch(pid actors.PID) {
@@ -108,6 +120,9 @@ func (s *shell) Unwatch(pid actors.PID) {
 	}
 	target := s.references.find(pid)
 	delete(s.watching, target.pid)
+	if !target.foreign {
+		delete(s.watched, pid.Name)
+	}
 	s.node.unwatch(s.self, target)
 }
 
@@ -118,6 +133,10 @@ func (s *shell) Stop(pid actors.PID) {
 	target := s.references.find(pid)
 	if target.foreign {
 		s.log.Warn().Stringer("target", pid).Msg("an actor can only stop actors on its own node")
+		return
+	}
+	if target.pid == s.self.pid { // The name may already belong to a successor.
+		s.stop()
 		return
 	}
 	s.proto.Stop(target.proto)
@@ -156,23 +175,20 @@ type timer struct {
 	due   time.Time
 }
 
-// IgnoreDeadLetterLogging: a timer of a terminated actor doesn't need to be logged.
-func (*timer) IgnoreDeadLetterLogging() {}
-
 // timers contains the timers of one life of an actor.
 type timers struct {
 	last    actors.Timer
 	pending map[actors.Timer]*timer
 }
 
-func (ts *timers) set(root *actor.RootContext, self *actor.PID, d time.Duration, msg actors.Message) actors.Timer {
+func (ts *timers) set(box *mailbox, d time.Duration, msg actors.Message) actors.Timer {
 	if ts.pending == nil {
 		ts.pending = map[actors.Timer]*timer{}
 	}
 	ts.last++
 	t := &timer{id: ts.last, msg: msg, due: time.Now().Add(d)}
 	ts.pending[t.id] = t
-	t.clock = time.AfterFunc(d, func() { root.Send(self, t) })
+	t.clock = time.AfterFunc(d, func() { box.PostUserMessage(t) })
 	return t.id
 }
 
@@ -219,22 +235,22 @@ func (w *watchers) add(pid *actor.PID) {
 
 func (w watchers) remove(pid *actor.PID) { delete(w, watcherKey{pid.Address, pid.Id}) }
 
-// tell notifies all watchers and removes them.
-func (w watchers) tell(n *Node, notice *local.ActorTerminated) {
+// tell notifies all watchers and removes them. about is nil for an adapter without a shell.
+func (w watchers) tell(n *Node, notice *local.ActorTerminated, about *shell) {
 	for _, watcher := range w {
-		n.notify(watcher, notice)
+		n.notify(watcher, notice, about)
 	}
 	clear(w)
 }
 
 // notify sends a notification from the runtime, without a sender. For watchers on another node, the transport uses a
 // separate type of frame.
-func (n *Node) notify(watcher *actor.PID, notice *local.ActorTerminated) {
+func (n *Node) notify(watcher *actor.PID, notice *local.ActorTerminated, about *shell) {
 	if watcher.Address != n.text {
 		n.system.Root.Send(watcher, &actor.MessageEnvelope{Message: notice})
 		return
 	}
-	n.system.Root.Send(watcher, &envelope{msg: notice})
+	n.system.Root.Send(watcher, &envelope{msg: notice, about: about})
 }
 
 func terminated(pid actors.PID, reason string) *local.ActorTerminated {

@@ -2,6 +2,7 @@ package live
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,6 @@ import (
 	"golang.org/x/sys/cpu"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/stack"
 )
 
@@ -26,6 +26,8 @@ const throughput = 300
 type mailbox struct {
 	mu      sync.Mutex
 	running bool
+	started bool
+	held    bool // until the former actor with this name has ended
 	waits   waits
 	user    queue // its first fields are used by senders
 
@@ -46,7 +48,15 @@ func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, dispatcher acto
 	m.invoker, m.dispatcher = invoker, dispatcher
 }
 
-func (m *mailbox) Start() {}
+// Start is called after protoactor has posted Started, which must precede an earlier Stop.
+func (m *mailbox) Start() {
+	m.mu.Lock()
+	m.started = true
+	early := m.system.incoming
+	first := slices.IndexFunc(early, func(q queued) bool { _, is := q.message.(*actor.Started); return is })
+	m.system.incoming = slices.Concat(early[first:first+1], early[:first], early[first+1:])
+	m.schedule()
+}
 
 func (m *mailbox) PostUserMessage(message any) { m.post(nil, message) }
 
@@ -67,9 +77,16 @@ func (m *mailbox) PostSystemMessage(message any) {
 	m.schedule()
 }
 
-// schedule starts the goroutine if necessary and if handlers are registered, and releases the lock.
+// release lets the actor start.
+func (m *mailbox) release() {
+	m.mu.Lock()
+	m.held = false
+	m.schedule()
+}
+
+// schedule starts the goroutine if necessary and possible, and releases the lock.
 func (m *mailbox) schedule() {
-	start := !m.running && m.dispatcher != nil
+	start := !m.running && !m.held && m.started
 	m.running = m.running || start
 	m.mu.Unlock()
 	if start {
@@ -122,8 +139,8 @@ func (m *mailbox) handleSystem() {
 		m.noteWatch(message.Watcher)
 	case *actor.Unwatch:
 		m.shell.watchers.remove(message.Watcher)
-	case endNotice:
-		m.shell.notifyWatchers()
+	case func():
+		message()
 	case *actor.Restart:
 		// An actor that was stopped before it panicked remains stopped. Otherwise protoactor would restart it after its
 		// end.
@@ -138,7 +155,7 @@ func (m *mailbox) handleSystem() {
 func (m *mailbox) noteWatch(watcher *actor.PID) {
 	s := m.shell
 	if s.ended.Load() {
-		s.node.notify(watcher, &local.ActorTerminated{Pid: s.self.pid.Text(), Crashed: s.crashed, Reason: s.crash})
+		s.node.notify(watcher, s.notice(), s)
 		return
 	}
 	s.watchers.add(watcher)

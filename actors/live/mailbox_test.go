@@ -28,7 +28,7 @@ func TestMessagesWaitForHandlers(t *testing.T) {
 	}
 	early := wrapperspb.String("early")
 	s.mailbox.PostUserMessage(&envelope{msg: early})
-	if _, err := n.system.Root.Copy().WithGuardian(supervision).SpawnNamed(s.props(), "master"); err != nil {
+	if _, err := n.spawn(s); err != nil {
 		t.Fatal(err)
 	}
 	defer n.stop(t.Context(), s)

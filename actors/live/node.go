@@ -120,9 +120,10 @@ func newSystem(log zerolog.Logger) *actor.ActorSystem {
 	return system
 }
 
-// protoactor creates a registry of 1,024 concurrent maps with 32 parts each for every node. This takes 2.9 MB, a third
-// of the memory of a short command. With this setting, each map has a single part.
-func init() { cmap.SHARD_COUNT = 1 }
+// ShrinkRegistries saves the 2.9 MB that protoactor allocates for each actor system, a third of the memory of a short
+// command. It changes a global variable of protoactor's maps, which breaks all existing systems. Only a program that
+// has none may call it, at the beginning of main.
+func ShrinkRegistries() { cmap.SHARD_COUNT = 1 }
 
 // Register registers a kind for Spawn. Registering a kind twice causes a panic.
 func (n *Node) Register(kind actors.Kind, spec actors.Spec) {
@@ -135,7 +136,7 @@ func (n *Node) Register(kind actors.Kind, spec actors.Spec) {
 }
 
 // Spawn starts an actor without a parent. It fails with ErrNameTaken, ErrUnknownKind, or ErrInvalidPID if the name is
-// not valid in an address.
+// empty.
 func (n *Node) Spawn(name string, kind actors.Kind, config actors.Message) (actors.PID, error) {
 	s, err := n.newShell(name, kind, config)
 	if err != nil {
@@ -155,15 +156,10 @@ func (n *Node) SpawnAs(name string, kind actors.Kind, spec actors.Spec, config a
 }
 
 func (n *Node) spawn(s *shell) (actors.PID, error) {
-	name := s.self.pid.Name
-	root := n.system.Root.Copy().WithGuardian(supervision)
-	if _, err := root.SpawnNamed(s.props(), name); err != nil {
-		return actors.PID{}, fmt.Errorf("spawn %s: %w", name, actors.ErrNameTaken)
+	if err := n.enter(s); err != nil {
+		return actors.PID{}, err
 	}
-	n.mu.Lock()
-	n.roots = append(n.roots, s)
-	n.mu.Unlock()
-	n.remember(s)
+	s.start(n.system.Root.Copy().WithGuardian(supervision))
 	return s.self.pid, nil
 }
 
@@ -230,7 +226,7 @@ func (n *Node) StopActor(ctx context.Context, pid actors.PID) error {
 }
 
 func (n *Node) stop(ctx context.Context, s *shell) error {
-	n.system.Root.Stop(s.self.proto)
+	s.stop()
 	select {
 	case <-s.done:
 		return nil
@@ -246,30 +242,42 @@ func (n *Node) find(name string) *shell {
 	return n.shells[name]
 }
 
-// remember adds a running shell to the node's tables. It ignores a shell that has already ended, which would not be
-// removed any more.
-func (n *Node) remember(s *shell) {
+// enter gives an actor its name. If a stopped sibling still has the name, the actor takes it over, and starts when that
+// sibling has ended.
+func (n *Node) enter(s *shell) error {
+	name, id := s.self.pid.Name, s.self.proto.Id
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if s.ended.Load() {
-		n.drop(s)
+	former := n.shells[name]
+	if former != nil && s.parent != nil && former.parent == s.parent && former.dismissed.Load() {
+		former.successor, s.mailbox.held = s, true
+		n.system.ProcessRegistry.LocalPIDs.GetBucket(id).Set(id, process{s})
+		former.unnamed.Store(true)
+	} else if _, absent := n.system.ProcessRegistry.Add(process{s}, id); !absent {
+		return fmt.Errorf("spawn %s: %w", name, actors.ErrNameTaken)
+	}
+	n.shells[name] = s
+	if s.parent == nil {
+		n.roots = append(n.roots, s)
+	}
+	return nil
+}
+
+// leave frees the name of an actor that has ended, or starts the successor that has it.
+func (n *Node) leave(s *shell) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if s.parent == nil {
+		n.roots = slices.DeleteFunc(n.roots, func(other *shell) bool { return other == s })
+	}
+	if s.successor != nil {
+		s.successor.mailbox.release()
+		s.successor = nil
 		return
 	}
-	n.shells[s.self.pid.Name] = s
-}
-
-// forget removes a terminated shell from the node's tables.
-func (n *Node) forget(s *shell) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.drop(s)
-}
-
-func (n *Node) drop(s *shell) {
-	if n.shells[s.self.pid.Name] == s {
-		delete(n.shells, s.self.pid.Name)
-	}
-	n.roots = slices.DeleteFunc(n.roots, func(other *shell) bool { return other == s })
+	delete(n.shells, s.self.pid.Name)
+	n.system.ProcessRegistry.Remove(s.self.proto)
+	s.unnamed.Store(true)
 }
 
 // endProcess executes the policy EndProcess.

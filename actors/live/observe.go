@@ -10,7 +10,7 @@ import (
 )
 
 // NodeOf returns the node of a messenger. It panics if the messenger belongs to another runtime.
-func NodeOf(messenger actors.Messenger) *Node { return messenger.(*adapter).node }
+func NodeOf(messenger actors.Messenger) *Node { return messenger.(interface{ owner() *Node }).owner() }
 
 // Status describes a running actor.
 type Status struct {
@@ -18,6 +18,7 @@ type Status struct {
 	Parent   actors.PID // zero for actors that the node has spawned
 	Kind     actors.Kind
 	Policy   actors.Policy
+	Adapter  bool
 	Restarts uint32
 	Mailbox  MailboxStats
 	// Handled counts the messages of all lives, including the one that the actor is handling.
@@ -32,7 +33,7 @@ func (n *Node) Actors() []Status {
 	all := make([]Status, len(shells))
 	for i, s := range shells {
 		all[i] = Status{
-			PID: s.self.pid, Kind: s.kind, Policy: s.spec.OnPanic,
+			PID: s.self.pid, Kind: s.kind, Policy: s.spec.OnPanic, Adapter: s.spec.Adapter != nil,
 			Restarts: s.observed.restarts.Load(), Mailbox: s.mailbox.stats(), Handled: s.observed.handled.Load(),
 		}
 		if s.parent != nil {
@@ -68,7 +69,7 @@ type observed struct {
 // observe precedes each turn. It is all that observation costs without an observer.
 func (s *shell) observe(msg actors.Message) {
 	s.observed.handled.Add(1)
-	if s.node.tap.Load() != s.observed.tap {
+	if s.node.tap.Load() != s.observed.tap && s.spec.Adapter == nil {
 		s.switchTap(msg)
 	}
 }

@@ -29,6 +29,8 @@ type reference struct {
 type envelope struct {
 	from *reference // nil for messages from the runtime
 	msg  actors.Message
+	// about is the subject of a notification, if that is an actor of this node.
+	about *shell
 }
 
 // IgnoreDeadLetterLogging prevents protoactor from logging the complete message. countDeadLetter still receives it.
@@ -47,7 +49,7 @@ func addressText(pid actors.PID) string {
 func fromProto(pid *actor.PID) *reference {
 	address, incarnation, _ := strings.Cut(pid.Address, "#")
 	n, _ := strconv.ParseUint(incarnation, 16, 64)
-	return &reference{pid: actors.PID{Name: pid.Id, Address: address, Incarnation: n}, proto: pid, foreign: true}
+	return &reference{pid: actors.PID{Name: actors.UnescapeName(pid.Id), Address: address, Incarnation: n}, proto: pid, foreign: true}
 }
 
 // refer creates a reference. A local address without an incarnation, or with the current one, is converted to the
@@ -55,9 +57,9 @@ func fromProto(pid *actor.PID) *reference {
 func (n *Node) refer(pid actors.PID) *reference {
 	if pid.Address == n.self.Address && (pid.Incarnation == 0 || pid.Incarnation == n.self.Incarnation) {
 		pid.Incarnation = n.self.Incarnation
-		return &reference{pid: pid, proto: actor.NewPID(n.text, pid.Name)}
+		return &reference{pid: pid, proto: actor.NewPID(n.text, actors.EscapeName(pid.Name))}
 	}
-	return &reference{pid: pid, proto: actor.NewPID(addressText(pid), pid.Name), foreign: true}
+	return &reference{pid: pid, proto: actor.NewPID(addressText(pid), actors.EscapeName(pid.Name)), foreign: true}
 }
 
 // A cache is pruned when it has doubled, but not below minReferences. maxReferences limits that of an actor that communicates
@@ -118,14 +120,14 @@ func (n *Node) deliver(from, to *reference, msg actors.Message) {
 // message. It returns nil for adapters, for terminated actors and for actors that are being spawned; protoactor's
 // registry handles these. Since the name may be used by a new actor, it is looked up again after 1, 2, 4, 8… misses.
 func (n *Node) mailboxOf(to *reference) *mailbox {
-	if box := to.mailbox.Load(); box != nil && !box.shell.ended.Load() {
+	if box := to.mailbox.Load(); box != nil && !box.shell.unnamed.Load() {
 		return box
 	}
 	if misses := to.misses.Add(1); misses&(misses-1) != 0 {
 		return nil
 	}
 	s := n.find(to.pid.Name)
-	if s == nil || s.ended.Load() {
+	if s == nil {
 		return nil
 	}
 	to.mailbox.Store(&s.mailbox)

@@ -3,7 +3,6 @@ package live
 import (
 	"fmt"
 	"runtime/debug"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +35,7 @@ type shell struct {
 	panics     panics.Recent
 	timers     timers
 	watching   watches.Targets
+	watched    map[string]*shell // the targets that are actors of this node, by name
 	watchers   watchers
 	references references
 	foreign    *reference // the last sender from another node, since the transport reuses the pointer
@@ -45,13 +45,15 @@ type shell struct {
 	sender *reference
 	now    time.Time // zero until it is needed
 
-	stopping bool
-	crashed  bool
-	crash    string
-	ended    atomic.Bool
-	done     chan struct{}
-	parent   *shell         // nil for actors spawned by the node
-	children sync.WaitGroup // children whose end has not been reported yet
+	stopping  bool
+	crashed   bool
+	crash     string
+	ended     atomic.Bool
+	dismissed atomic.Bool // it was told to stop
+	unnamed   atomic.Bool // its name is free, or belongs to its successor
+	successor *shell      // protected by the node's lock
+	done      chan struct{}
+	parent    *shell // nil for actors spawned by the node
 }
 
 func newShell(n *Node, name string, kind actors.Kind, spec actors.Spec, config actors.Message) (*shell, error) {
@@ -73,18 +75,58 @@ func newShell(n *Node, name string, kind actors.Kind, spec actors.Spec, config a
 	return s, nil
 }
 
-func (s *shell) props() *actor.Props {
-	return actor.PropsFromProducer(func() actor.Actor { return s },
+// start creates protoactor's actor for the shell. It has an internal name that is never used again, and that no other
+// node can address. The actor's own name belongs to its process.
+func (s *shell) start(parent actor.SpawnerContext) {
+	props := actor.PropsFromProducer(func() actor.Actor { return s },
 		actor.WithMailbox(func() actor.Mailbox { return &s.mailbox }),
-		actor.WithSupervisor(supervision),
-		actor.WithSpawnMiddleware(flatNames))
+		actor.WithSupervisor(supervision))
+	if _, err := parent.SpawnNamed(props, "@"+s.node.system.ProcessRegistry.NextId()); err != nil {
+		panic(err) // the name is unique
+	}
 }
 
-// flatNames removes the parent's name from a child's name, since names are unique within a node.
-func flatNames(next actor.SpawnFunc) actor.SpawnFunc {
-	return func(system *actor.ActorSystem, id string, props *actor.Props, parent actor.SpawnerContext) (*actor.PID, error) {
-		return next(system, id[len(parent.Self().Id)+1:], props, parent)
+// stop stops the actor after its current message.
+func (s *shell) stop() {
+	s.dismissed.Store(true)
+	s.mailbox.PostSystemMessage(&actor.Stop{})
+}
+
+// process is the entry for an actor's name in protoactor's registry.
+type process struct{ shell *shell }
+
+// current returns the process that has taken over the name, or that for dead letters; nil if the name is still the
+// actor's. PIDs cache their process, so they can refer to a former one.
+func (p process) current() actor.Process {
+	if !p.shell.unnamed.Load() {
+		return nil
 	}
+	current, _ := p.shell.node.system.ProcessRegistry.GetLocal(p.shell.self.proto.Id)
+	return current
+}
+
+func (p process) SendUserMessage(pid *actor.PID, message any) {
+	if current := p.current(); current != nil {
+		current.SendUserMessage(pid, message)
+		return
+	}
+	p.shell.mailbox.PostUserMessage(message)
+}
+
+func (p process) SendSystemMessage(pid *actor.PID, message any) {
+	if current := p.current(); current != nil {
+		current.SendSystemMessage(pid, message)
+		return
+	}
+	p.shell.mailbox.PostSystemMessage(message)
+}
+
+func (p process) Stop(pid *actor.PID) {
+	if current := p.current(); current != nil {
+		current.Stop(pid)
+		return
+	}
+	p.shell.stop()
 }
 
 // Receive is called by protoactor. Frequent cases come first.
@@ -92,15 +134,17 @@ func (s *shell) Receive(ctx actor.Context) {
 	s.proto = ctx
 	switch message := ctx.Message().(type) {
 	case *envelope:
-		from, msg := message.from, message.msg
+		from, msg, about := message.from, message.msg, message.about
 		*message = envelope{} // the mailbox reuses its envelope, which would otherwise keep the last message in memory
-		s.receive(from, msg)
+		if from != nil || !s.isOutdated(msg, about) {
+			s.receive(from, msg)
+		}
 	case *timer:
 		if s.timers.take(message) {
 			if late := s.node.config.Late; late != nil {
 				late(message.msg, time.Since(message.due))
 			}
-			s.turn(nil, message.id, message.msg)
+			s.handle(nil, message.id, message.msg)
 		}
 	case *actor.Started:
 		s.begin()
@@ -144,14 +188,44 @@ func (s *shell) receive(from *reference, msg actors.Message) {
 		s.node.countUndeliverable(s.self.proto, msg)
 		return
 	}
-	if from == nil {
-		if msg = s.watching.Accept(msg); msg == nil {
-			return
-		}
-	} else if from.question != nil {
+	guest, isAdapter := s.core.(*hosted)
+	switch {
+	case from == nil && isAdapter:
+		msg = guest.accept(msg)
+	case from == nil:
+		msg = s.watching.Accept(msg)
+	case from.question != nil:
 		from.question.received.Store(true)
 	}
-	s.turn(from, 0, msg)
+	if msg != nil {
+		s.handle(from, 0, msg)
+	}
+}
+
+// handle starts a turn, unless the message is a poison pill.
+func (s *shell) handle(from *reference, timer actors.Timer, msg actors.Message) {
+	if _, poisoned := msg.(*local.PoisonPill); !poisoned {
+		s.turn(from, timer, msg)
+	} else if guest, isAdapter := s.core.(*hosted); !isAdapter || !guest.drain() {
+		s.stop()
+	}
+}
+
+// isOutdated reports whether msg is the notification about an earlier actor with the name of a watched one.
+func (s *shell) isOutdated(msg actors.Message, about *shell) bool {
+	notice, ok := msg.(*local.ActorTerminated)
+	if !ok {
+		return false
+	}
+	pid, _ := actors.ParsePID(notice.Pid)
+	target := s.watched[pid.Name]
+	if target == nil || target.self.pid != pid {
+		return false
+	}
+	if target == about {
+		delete(s.watched, pid.Name)
+	}
+	return target != about
 }
 
 // turn lets the core handle one message. A panic is logged, evaluated and passed to protoactor.
@@ -196,8 +270,12 @@ func (s *shell) begin() {
 			panic(s.decide(cause))
 		}
 	}()
-	s.core = s.spec.New(s.config)
-	if recorder := s.node.config.Recorder; recorder != nil {
+	if s.spec.Adapter != nil {
+		s.core = newHosted(s)
+	} else {
+		s.core = s.spec.New(s.config)
+	}
+	if recorder := s.node.config.Recorder; recorder != nil && s.spec.Adapter == nil {
 		s.tape = recorder.Record(actors.Life{
 			Self: s.self.pid, Kind: s.kind, Config: s.config, Restarts: restarts, Actor: s.core,
 		})
@@ -212,6 +290,10 @@ func (s *shell) discard() {
 		s.node.unwatch(s.self, s.references.find(pid))
 	}
 	clear(s.watching)
+	clear(s.watched)
+	if guest, ok := s.core.(*hosted); ok {
+		guest.end()
+	}
 	if s.tape != nil {
 		s.tape.Ended()
 		s.tape = nil
@@ -223,22 +305,11 @@ func (s *shell) discard() {
 func (s *shell) end() {
 	s.ended.Store(true)
 	s.core, s.config, s.sender, s.references = nil, nil, nil, references{node: s.node}
-	s.node.forget(s)
-	s.mailbox.PostSystemMessage(endNotice{})
+	s.node.leave(s)
+	s.watchers.tell(s.node, s.notice(), s)
+	close(s.done)
 }
 
-// endNotice delays the notification of watchers until protoactor has notified the parent, which removes the child by
-// name. Otherwise the parent could reuse the name earlier, remove the new child by mistake, and end without stopping
-// it.
-type endNotice struct{}
-
-// notifyWatchers waits for the children to do the same, so that watchers are notified of their end before that of the
-// parent.
-func (s *shell) notifyWatchers() {
-	s.children.Wait()
-	s.watchers.tell(s.node, &local.ActorTerminated{Pid: s.self.pid.Text(), Crashed: s.crashed, Reason: s.crash})
-	close(s.done)
-	if s.parent != nil {
-		s.parent.children.Done()
-	}
+func (s *shell) notice() *local.ActorTerminated {
+	return &local.ActorTerminated{Pid: s.self.pid.Text(), Crashed: s.crashed, Reason: s.crash}
 }

@@ -53,6 +53,7 @@ func (s *shell) decide(cause any) *failure {
 		s.node.endProcess(s.self.pid, reason)
 	}
 	s.crash, s.crashed = reason, true
+	s.dismissed.Store(true)
 	return decided
 }
 
@@ -62,7 +63,7 @@ func (s *shell) failQuestions() {
 		process, _ := s.node.system.ProcessRegistry.GetLocal(watcher.Id)
 		if q, ok := process.(*question); ok && watcher.Address == s.node.text && q.received.Load() {
 			s.watchers.remove(watcher)
-			s.node.notify(watcher, &local.ActorTerminated{Pid: s.self.pid.Text(), Crashed: true, Reason: "it has restarted"})
+			s.node.notify(watcher, &local.ActorTerminated{Pid: s.self.pid.Text(), Crashed: true, Reason: "it has restarted"}, s)
 		}
 	}
 }

@@ -19,6 +19,9 @@
 package sdk
 
 import (
+	"fmt"
+	"maps"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/executor/custom"
 	"github.com/troupe-project/troupe/actors/framework"
@@ -34,6 +37,36 @@ type Program struct {
 	// Actors contains the kinds that the scheduler, the executor and their descendants can spawn, each with its policy.
 	// A replay identifies actors by their kinds, so begin these with the name of the framework.
 	Actors map[actors.Kind]actors.Spec
+	// Adapters contains further kinds, which may block. They are spawned, watched and stopped like actors.
+	Adapters map[actors.Kind]Adapter
+}
+
+// Adapter is a kind of child that does blocking work, such as the queries of a database. Recordings contain the messages
+// that actors exchange with it, so a replay doesn't run it.
+type Adapter struct {
+	// New creates the adapter from the message that was passed to Spawn. The adapter receives *local.Started first. If it
+	// is an io.Closer, it is closed when it stops or restarts.
+	New func(config actors.Message) actors.Adapter
+	// StandIn creates the actor that replaces the adapter in simulations. Without it, a simulation fails at the Spawn.
+	StandIn func(config actors.Message) actors.Actor
+	// OnPanic is the supervision policy. The zero value restarts the adapter.
+	OnPanic actors.Policy
+}
+
+// Kinds returns the specs of all actors and adapters. It panics if a kind is in both tables, or an adapter lacks New.
+func (p Program) Kinds() map[actors.Kind]actors.Spec {
+	kinds := map[actors.Kind]actors.Spec{}
+	maps.Copy(kinds, p.Actors)
+	for kind, adapter := range p.Adapters { // any order: fills a map
+		if _, twice := kinds[kind]; twice {
+			panic(fmt.Sprintf("sdk: kind %q is in both Program.Actors and Program.Adapters", kind))
+		}
+		if adapter.New == nil {
+			panic(fmt.Sprintf("sdk: adapter %q has no function New", kind))
+		}
+		kinds[kind] = actors.Spec{Adapter: adapter.New, New: adapter.StandIn, OnPanic: adapter.OnPanic}
+	}
+	return kinds
 }
 
 // SchedulerSpec returns the root of the scheduler's tree, for a runtime. It stops after a panic, since its state is then
@@ -49,6 +82,6 @@ func (p Program) ExecutorSpec() actors.Spec {
 }
 
 func (p Program) root(spec actors.Spec) actors.Spec {
-	spec.OnPanic, spec.Children = actors.StopActor, p.Actors
+	spec.OnPanic, spec.Children = actors.StopActor, p.Kinds()
 	return spec
 }

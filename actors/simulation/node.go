@@ -126,8 +126,16 @@ func (n *Node) newShell(parent *shell, name string, kind actors.Kind, config act
 	if !ok {
 		return nil, fmt.Errorf("spawn %s: %w %q", name, ErrUnknownKind, kind)
 	}
-	if n.actors[name] != nil {
-		return nil, fmt.Errorf("spawn %s: %w", name, actors.ErrNameTaken)
+	if spec.New == nil {
+		err := fmt.Errorf("spawn %s: the adapter %q has no stand-in for the simulation; set its StandIn", name, kind)
+		n.world.Fail(err)
+		return nil, err
+	}
+	if former := n.actors[name]; former != nil {
+		if parent == nil || former.parent != parent || !former.stopping {
+			return nil, fmt.Errorf("spawn %s: %w", name, actors.ErrNameTaken)
+		}
+		former.end()
 	}
 	s := &shell{world: n.world, node: n, pid: n.PID(name), kind: kind, spec: spec, config: config, tape: actors.Silence{}}
 	n.actors[name] = s

@@ -138,6 +138,10 @@ func (s *shell) handle(l letter) {
 			return
 		}
 	}
+	if _, poisoned := l.msg.(*local.PoisonPill); poisoned {
+		s.stopping = true
+		return
+	}
 	s.receive(l)
 }
 

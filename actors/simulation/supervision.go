@@ -106,6 +106,7 @@ func (n *Node) watch(s *shell, target actors.PID) {
 		return
 	}
 	if !slices.Contains(watched.watchers, s) {
+		s.dropNotices(target)
 		watched.watchers = append(watched.watchers, s)
 	}
 }
@@ -117,6 +118,16 @@ func (n *Node) unwatch(s *shell, target actors.PID) {
 	}
 	if watched := n.find(target); watched != nil {
 		watched.watchers = slices.DeleteFunc(watched.watchers, func(w *shell) bool { return w == s })
+	}
+}
+
+// dropNotices removes waiting notifications about an earlier actor with the target's name.
+func (s *shell) dropNotices(target actors.PID) {
+	for i := range s.mailbox.count {
+		l := &s.mailbox.ring[(s.mailbox.first+i)&(len(s.mailbox.ring)-1)]
+		if notice, ok := l.msg.(*local.ActorTerminated); ok && l.from == nil && l.timer == 0 && notice.Pid == target.Text() {
+			l.msg = nil
+		}
 	}
 }
 

@@ -359,7 +359,7 @@ func (s *session) putWatch(kind protowire.Number, w watch) error {
 
 // tellEnded responds to a watch by one of the peer's actors.
 func (s *session) tellEnded(watcher string, notice *local.ActorTerminated) {
-	target := actors.NameOf(notice.Pid)
+	target := actors.EscapeName(actors.NameOf(notice.Pid))
 	s.mu.Lock()
 	delete(s.held, watch{watcher, target})
 	s.mu.Unlock()

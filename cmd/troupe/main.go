@@ -2,6 +2,12 @@
 // started with the name of a Mesos program (mesos-master, mesos-slave, mesos-execute, …), it behaves like that program.
 package main
 
-import "github.com/troupe-project/troupe/cmd/troupe/program"
+import (
+	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/cmd/troupe/program"
+)
 
-func main() { program.Main() }
+func main() {
+	live.ShrinkRegistries()
+	program.Main()
+}

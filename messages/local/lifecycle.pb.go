@@ -128,6 +128,44 @@ func (x *ActorTerminated) GetReason() string {
 	return ""
 }
 
+// Stops its receiver, which first handles the messages that have arrived earlier. Any actor of the node can send it. The
+// receiver's name remains taken until it has ended.
+type PoisonPill struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoisonPill) Reset() {
+	*x = PoisonPill{}
+	mi := &file_local_lifecycle_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoisonPill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoisonPill) ProtoMessage() {}
+
+func (x *PoisonPill) ProtoReflect() protoreflect.Message {
+	mi := &file_local_lifecycle_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoisonPill.ProtoReflect.Descriptor instead.
+func (*PoisonPill) Descriptor() ([]byte, []int) {
+	return file_local_lifecycle_proto_rawDescGZIP(), []int{2}
+}
+
 // The connection to the node of the watched actor was lost. The state of the actor is unknown.
 type NodeDisconnected struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -139,7 +177,7 @@ type NodeDisconnected struct {
 
 func (x *NodeDisconnected) Reset() {
 	*x = NodeDisconnected{}
-	mi := &file_local_lifecycle_proto_msgTypes[2]
+	mi := &file_local_lifecycle_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -151,7 +189,7 @@ func (x *NodeDisconnected) String() string {
 func (*NodeDisconnected) ProtoMessage() {}
 
 func (x *NodeDisconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_local_lifecycle_proto_msgTypes[2]
+	mi := &file_local_lifecycle_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -164,7 +202,7 @@ func (x *NodeDisconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisconnected.ProtoReflect.Descriptor instead.
 func (*NodeDisconnected) Descriptor() ([]byte, []int) {
-	return file_local_lifecycle_proto_rawDescGZIP(), []int{2}
+	return file_local_lifecycle_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *NodeDisconnected) GetPid() string {
@@ -194,7 +232,7 @@ type MasterDetected struct {
 
 func (x *MasterDetected) Reset() {
 	*x = MasterDetected{}
-	mi := &file_local_lifecycle_proto_msgTypes[3]
+	mi := &file_local_lifecycle_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -206,7 +244,7 @@ func (x *MasterDetected) String() string {
 func (*MasterDetected) ProtoMessage() {}
 
 func (x *MasterDetected) ProtoReflect() protoreflect.Message {
-	mi := &file_local_lifecycle_proto_msgTypes[3]
+	mi := &file_local_lifecycle_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -219,7 +257,7 @@ func (x *MasterDetected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterDetected.ProtoReflect.Descriptor instead.
 func (*MasterDetected) Descriptor() ([]byte, []int) {
-	return file_local_lifecycle_proto_rawDescGZIP(), []int{3}
+	return file_local_lifecycle_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MasterDetected) GetPid() string {
@@ -246,7 +284,7 @@ type StopNode struct {
 
 func (x *StopNode) Reset() {
 	*x = StopNode{}
-	mi := &file_local_lifecycle_proto_msgTypes[4]
+	mi := &file_local_lifecycle_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -258,7 +296,7 @@ func (x *StopNode) String() string {
 func (*StopNode) ProtoMessage() {}
 
 func (x *StopNode) ProtoReflect() protoreflect.Message {
-	mi := &file_local_lifecycle_proto_msgTypes[4]
+	mi := &file_local_lifecycle_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -271,7 +309,7 @@ func (x *StopNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNode.ProtoReflect.Descriptor instead.
 func (*StopNode) Descriptor() ([]byte, []int) {
-	return file_local_lifecycle_proto_rawDescGZIP(), []int{4}
+	return file_local_lifecycle_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StopNode) GetReason() string {
@@ -291,7 +329,9 @@ const file_local_lifecycle_proto_rawDesc = "" +
 	"\x0fActorTerminated\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\tR\x03pid\x12\x18\n" +
 	"\acrashed\x18\x02 \x01(\bR\acrashed\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"<\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\f\n" +
+	"\n" +
+	"PoisonPill\"<\n" +
 	"\x10NodeDisconnected\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\tR\x03pid\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"6\n" +
@@ -313,13 +353,14 @@ func file_local_lifecycle_proto_rawDescGZIP() []byte {
 	return file_local_lifecycle_proto_rawDescData
 }
 
-var file_local_lifecycle_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_local_lifecycle_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_local_lifecycle_proto_goTypes = []any{
 	(*Started)(nil),          // 0: troupe.local.Started
 	(*ActorTerminated)(nil),  // 1: troupe.local.ActorTerminated
-	(*NodeDisconnected)(nil), // 2: troupe.local.NodeDisconnected
-	(*MasterDetected)(nil),   // 3: troupe.local.MasterDetected
-	(*StopNode)(nil),         // 4: troupe.local.StopNode
+	(*PoisonPill)(nil),       // 2: troupe.local.PoisonPill
+	(*NodeDisconnected)(nil), // 3: troupe.local.NodeDisconnected
+	(*MasterDetected)(nil),   // 4: troupe.local.MasterDetected
+	(*StopNode)(nil),         // 5: troupe.local.StopNode
 }
 var file_local_lifecycle_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -340,7 +381,7 @@ func file_local_lifecycle_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_lifecycle_proto_rawDesc), len(file_local_lifecycle_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
 )
 
 // OneActor runs the test cases that need only one actor.
@@ -23,6 +24,7 @@ func OneActor(t *testing.T, runtime Runtime) {
 		"an actor that stops finishes only the current turn": stopAfterCurrentTurn,
 		"messages from the runtime have no sender":           noSenderFromRuntime,
 		"messages to missing actors are ignored":             messageMissingActor,
+		"a timer can deliver a poison pill":                  poisonTimer,
 		"every id is a new UUID":                             newIDs,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, runtime) })
@@ -174,6 +176,20 @@ func stopAfterCurrentTurn(t *testing.T, runtime Runtime) {
 		s.Pass(time.Minute)
 		s.say(pid, "much too late")
 		s.expect("started 0", "stop")
+	})
+}
+
+func poisonTimer(t *testing.T, runtime Runtime) {
+	solo(t, runtime, func(s *stage) script {
+		return func(ctx actors.Context, text string) {
+			ctx.After(time.Second, &local.PoisonPill{})
+			s.report(text)
+		}
+	}, func(s *stage, pid actors.PID) {
+		s.say(pid, "in time")
+		s.Pass(time.Minute)
+		s.say(pid, "too late")
+		s.expect("started 0", "in time")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
 )
 
 // SeveralActors runs the test cases for children, watches and panics.
@@ -30,6 +31,10 @@ func SeveralActors(t *testing.T, runtime Runtime) {
 		"a watch ends with the life that requested it":          watchFromFormerLife,
 		"messages of one sender stay in order":                  orderPerSender,
 		"a name is available after its actor has ended":         reuseName,
+		"any text is a name":                                    anyName,
+		"a name is available right after Stop":                  respawn,
+		"a second watch ignores the end of a former actor":      watchSuccessor,
+		"a poison pill stops an actor after earlier messages":   poisonPill,
 		"an invalid spawn causes a panic of the caller":         invalidSpawn,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, runtime) })
@@ -395,7 +400,7 @@ func invalidSpawn(t *testing.T, runtime Runtime) {
 	for _, wrong := range []struct {
 		name string
 		kind actors.Kind
-	}{{"watcher", "child"}, {"a", "unheard-of"}, {"", "child"}, {"a b", "child"}, {"a@b", "child"}, {"a#b", "child"}} {
+	}{{"watcher", "child"}, {"a", "unheard-of"}, {"", "child"}} {
 		perform(t, runtime, map[actors.Kind]part{
 			"watcher": {play: watching}, "child": {play: silent},
 			"parent": {onPanic: actors.StopActor, play: func(s *stage) script {
@@ -415,4 +420,102 @@ func invalidSpawn(t *testing.T, runtime Runtime) {
 			}
 		})
 	}
+}
+
+// withParent runs a test case with a parent that calls start, and children that pass their messages on to it.
+func withParent(t *testing.T, runtime Runtime, start func(ctx actors.Context), want ...string) {
+	perform(t, runtime, map[actors.Kind]part{
+		"child": {play: func(*stage) script {
+			return func(ctx actors.Context, text string) { ctx.Send(neighbor(ctx, "parent"), word(text)) }
+		}},
+		"parent": {onPanic: actors.StopActor, play: func(s *stage) script {
+			return func(ctx actors.Context, text string) {
+				if ctx.Sender().IsZero() && text == "started 0" {
+					start(ctx)
+				} else {
+					s.report(strings.TrimPrefix(ctx.Sender().Name+": "+text, ": "))
+				}
+			}
+		}},
+	}, func(s *stage) {
+		s.Spawn("parent", "parent")
+		s.Pass(0)
+		s.expect(want...)
+	})
+}
+
+func anyName(t *testing.T, runtime Runtime) {
+	const name = "session ann@example.com #1, 100%"
+	withParent(t, runtime, func(ctx actors.Context) {
+		child := actors.MustParsePID("parent", ctx.Spawn(name, "child", nil).Text())
+		ctx.Watch(child)
+		ctx.Send(child, &local.PoisonPill{})
+	}, name+": started 0", "end of "+name)
+}
+
+func poisonPill(t *testing.T, runtime Runtime) {
+	want := []string{"a: started 0"}
+	for i := range 100 {
+		want = append(want, fmt.Sprint("a: ", i))
+	}
+	withParent(t, runtime, func(ctx actors.Context) {
+		child := ctx.Spawn("a", "child", nil)
+		ctx.Watch(child)
+		for i := range 100 {
+			ctx.Send(child, word(fmt.Sprint(i)))
+		}
+		ctx.Send(child, &local.PoisonPill{})
+		ctx.Send(child, word("too late"))
+	}, append(want, "end of a")...)
+}
+
+// The successor can use the names of the former actor's children, because it starts after their end.
+func respawn(t *testing.T, runtime Runtime) {
+	perform(t, runtime, map[actors.Kind]part{
+		"leaf": {play: silent},
+		"child": {onPanic: actors.StopActor, play: func(s *stage) script {
+			received := 0
+			return func(ctx actors.Context, text string) {
+				if received++; received == 1 {
+					ctx.Spawn("leaf", "leaf", nil)
+				} else {
+					s.report(fmt.Sprint(text, " is message ", received))
+				}
+			}
+		}},
+		"parent": {onPanic: actors.StopActor, play: func(s *stage) script {
+			var child actors.PID
+			return func(ctx actors.Context, text string) {
+				switch text {
+				case "started 0", "replace":
+					for range 3 {
+						if !child.IsZero() {
+							ctx.Stop(child)
+						}
+						child = ctx.Spawn("a", "child", nil)
+						ctx.Watch(child)
+					}
+					ctx.Send(child, word("hello"))
+				case "stop":
+					ctx.Stop(child)
+				default:
+					s.report(text)
+				}
+			}
+		}},
+	}, func(s *stage) {
+		parent := s.Spawn("parent", "parent")
+		s.Pass(0)
+		s.say(parent, "replace")
+		s.expect("hello is message 2", "hello is message 2")
+		s.say(parent, "stop")
+		s.expect("end of a")
+	})
+}
+
+func watchSuccessor(t *testing.T, runtime Runtime) {
+	withParent(t, runtime, func(ctx actors.Context) {
+		ctx.Watch(neighbor(ctx, "a"))
+		ctx.Watch(ctx.Spawn("a", "child", nil))
+	}, "a: started 0")
 }

@@ -1,7 +1,6 @@
 package replaytest
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -20,8 +19,7 @@ func CheckProgram(t testing.TB, path string, program sdk.Program) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kinds := map[actors.Kind]actors.Spec{}
-	maps.Copy(kinds, program.Actors)
+	kinds := program.Kinds()
 	if program.Executor != nil {
 		kinds["custom-executor"] = program.ExecutorSpec()
 	}

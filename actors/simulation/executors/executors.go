@@ -193,7 +193,7 @@ func (h *host) start(p *process) {
 			return report{func() { p.ended = true; h.endContainer(p) }}
 		}},
 	})
-	p.node.AllowPanics(slices.Collect(maps.Keys(h.program.Actors))...)
+	p.node.AllowPanics(slices.Collect(maps.Keys(h.program.Kinds()))...)
 	config := &local.CustomExecutorConfig{
 		FrameworkId: p.order.GetFrameworkId(), ExecutorId: p.order.GetExecutorId(),
 		AgentPid:  p.node.Spawn("agent", "gateway", nil).Text(),

@@ -81,7 +81,7 @@ func (c *Cluster) AddProgram(info *mesos.FrameworkInfo, program sdk.Program) *Gu
 		return n.Spawn(frameworkName, kind, frameworkConfig(n, info, config))
 	})
 	g.Node = h.Node
-	g.AllowPanics(slices.Collect(maps.Keys(program.Actors))...)
+	g.AllowPanics(slices.Collect(maps.Keys(program.Kinds()))...)
 	return g
 }
 
