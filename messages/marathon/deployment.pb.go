@@ -252,7 +252,9 @@ type DeploymentRecord struct {
 	// The IDs of the apps with AppChange.together.
 	Together []string `protobuf:"bytes,6,rep,name=together" json:"together,omitempty"`
 	// The current step has timed out, and its canaries haven't been ready since.
-	CanariesLate  bool `protobuf:"varint,7,opt,name=canaries_late,json=canariesLate" json:"canaries_late,omitempty"`
+	CanariesLate bool `protobuf:"varint,7,opt,name=canaries_late,json=canariesLate" json:"canaries_late,omitempty"`
+	// The groups that its request has created, changed or removed.
+	Groups        []*ChangedGroup `protobuf:"bytes,10,rep,name=groups" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -336,6 +338,128 @@ func (x *DeploymentRecord) GetCanariesLate() bool {
 	return false
 }
 
+func (x *DeploymentRecord) GetGroups() []*ChangedGroup {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// Stored state of an explicitly created group, without its apps.
+type GroupRecord struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Id           string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Dependencies []string               `protobuf:"bytes,2,rep,name=dependencies" json:"dependencies,omitempty"`
+	// Only for top-level groups.
+	EnforceRole   bool `protobuf:"varint,3,opt,name=enforce_role,json=enforceRole" json:"enforce_role,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupRecord) Reset() {
+	*x = GroupRecord{}
+	mi := &file_marathon_deployment_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupRecord) ProtoMessage() {}
+
+func (x *GroupRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupRecord.ProtoReflect.Descriptor instead.
+func (*GroupRecord) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *GroupRecord) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *GroupRecord) GetDependencies() []string {
+	if x != nil {
+		return x.Dependencies
+	}
+	return nil
+}
+
+func (x *GroupRecord) GetEnforceRole() bool {
+	if x != nil {
+		return x.EnforceRole
+	}
+	return false
+}
+
+// A group before and after a request; absent if it had no record.
+type ChangedGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Before        *GroupRecord           `protobuf:"bytes,1,opt,name=before" json:"before,omitempty"`
+	After         *GroupRecord           `protobuf:"bytes,2,opt,name=after" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangedGroup) Reset() {
+	*x = ChangedGroup{}
+	mi := &file_marathon_deployment_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangedGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangedGroup) ProtoMessage() {}
+
+func (x *ChangedGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangedGroup.ProtoReflect.Descriptor instead.
+func (*ChangedGroup) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ChangedGroup) GetBefore() *GroupRecord {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *ChangedGroup) GetAfter() *GroupRecord {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
 type Replacement struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Former        *string                `protobuf:"bytes,1,opt,name=former" json:"former,omitempty"`
@@ -346,7 +470,7 @@ type Replacement struct {
 
 func (x *Replacement) Reset() {
 	*x = Replacement{}
-	mi := &file_marathon_deployment_proto_msgTypes[4]
+	mi := &file_marathon_deployment_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -358,7 +482,7 @@ func (x *Replacement) String() string {
 func (*Replacement) ProtoMessage() {}
 
 func (x *Replacement) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[4]
+	mi := &file_marathon_deployment_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -371,7 +495,7 @@ func (x *Replacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
 func (*Replacement) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{4}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Replacement) GetFormer() string {
@@ -404,7 +528,7 @@ type Abort struct {
 
 func (x *Abort) Reset() {
 	*x = Abort{}
-	mi := &file_marathon_deployment_proto_msgTypes[5]
+	mi := &file_marathon_deployment_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -416,7 +540,7 @@ func (x *Abort) String() string {
 func (*Abort) ProtoMessage() {}
 
 func (x *Abort) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[5]
+	mi := &file_marathon_deployment_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -429,7 +553,7 @@ func (x *Abort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abort.ProtoReflect.Descriptor instead.
 func (*Abort) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{5}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Abort) GetDeploymentId() string {
@@ -480,7 +604,7 @@ type Rebalancing struct {
 
 func (x *Rebalancing) Reset() {
 	*x = Rebalancing{}
-	mi := &file_marathon_deployment_proto_msgTypes[6]
+	mi := &file_marathon_deployment_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +616,7 @@ func (x *Rebalancing) String() string {
 func (*Rebalancing) ProtoMessage() {}
 
 func (x *Rebalancing) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[6]
+	mi := &file_marathon_deployment_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +629,7 @@ func (x *Rebalancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rebalancing.ProtoReflect.Descriptor instead.
 func (*Rebalancing) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{6}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Rebalancing) GetMoves() int32 {
@@ -590,7 +714,7 @@ type AppRecord struct {
 
 func (x *AppRecord) Reset() {
 	*x = AppRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[7]
+	mi := &file_marathon_deployment_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +726,7 @@ func (x *AppRecord) String() string {
 func (*AppRecord) ProtoMessage() {}
 
 func (x *AppRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[7]
+	mi := &file_marathon_deployment_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +739,7 @@ func (x *AppRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppRecord.ProtoReflect.Descriptor instead.
 func (*AppRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{7}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AppRecord) GetId() string {
@@ -840,7 +964,7 @@ type EarlyCrashes struct {
 
 func (x *EarlyCrashes) Reset() {
 	*x = EarlyCrashes{}
-	mi := &file_marathon_deployment_proto_msgTypes[8]
+	mi := &file_marathon_deployment_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +976,7 @@ func (x *EarlyCrashes) String() string {
 func (*EarlyCrashes) ProtoMessage() {}
 
 func (x *EarlyCrashes) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[8]
+	mi := &file_marathon_deployment_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +989,7 @@ func (x *EarlyCrashes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyCrashes.ProtoReflect.Descriptor instead.
 func (*EarlyCrashes) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{8}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EarlyCrashes) GetConfiguration() string {
@@ -899,7 +1023,7 @@ type SecretRestart struct {
 
 func (x *SecretRestart) Reset() {
 	*x = SecretRestart{}
-	mi := &file_marathon_deployment_proto_msgTypes[9]
+	mi := &file_marathon_deployment_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +1035,7 @@ func (x *SecretRestart) String() string {
 func (*SecretRestart) ProtoMessage() {}
 
 func (x *SecretRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[9]
+	mi := &file_marathon_deployment_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1048,7 @@ func (x *SecretRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRestart.ProtoReflect.Descriptor instead.
 func (*SecretRestart) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{9}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SecretRestart) GetVersion() string {
@@ -956,7 +1080,7 @@ type ImageRecord struct {
 
 func (x *ImageRecord) Reset() {
 	*x = ImageRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[10]
+	mi := &file_marathon_deployment_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1092,7 @@ func (x *ImageRecord) String() string {
 func (*ImageRecord) ProtoMessage() {}
 
 func (x *ImageRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[10]
+	mi := &file_marathon_deployment_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1105,7 @@ func (x *ImageRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRecord.ProtoReflect.Descriptor instead.
 func (*ImageRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{10}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImageRecord) GetConfiguration() string {
@@ -1034,7 +1158,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12]\n" +
 	"\x17readiness_check_results\x18\x03 \x03(\v2%.troupe.marathon.ReadinessCheckResultR\x15readinessCheckResults\x12\x10\n" +
-	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xf6\x03\n" +
+	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xad\x04\n" +
 	"\x10DeploymentRecord\x12;\n" +
 	"\n" +
 	"deployment\x18\x01 \x01(\v2\x1b.troupe.marathon.DeploymentR\n" +
@@ -1044,10 +1168,19 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x11canaries_ready_at\x18\x04 \x01(\tR\x0fcanariesReadyAt\x12@\n" +
 	"\freplacements\x18\x05 \x03(\v2\x1c.troupe.marathon.ReplacementR\freplacements\x12\x1a\n" +
 	"\btogether\x18\x06 \x03(\tR\btogether\x12*\n" +
-	"\rcanaries_late\x18\a \x01(\bB\x05\xaa\x01\x02\b\x02R\fcanariesLate\x1a]\n" +
+	"\rcanaries_late\x18\a \x01(\bB\x05\xaa\x01\x02\b\x02R\fcanariesLate\x125\n" +
+	"\x06groups\x18\n" +
+	" \x03(\v2\x1d.troupe.marathon.ChangedGroupR\x06groups\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"E\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"r\n" +
+	"\vGroupRecord\x12\x15\n" +
+	"\x02id\x18\x01 \x01(\tB\x05\xaa\x01\x02\b\x02R\x02id\x12\"\n" +
+	"\fdependencies\x18\x02 \x03(\tR\fdependencies\x12(\n" +
+	"\fenforce_role\x18\x03 \x01(\bB\x05\xaa\x01\x02\b\x02R\venforceRole\"x\n" +
+	"\fChangedGroup\x124\n" +
+	"\x06before\x18\x01 \x01(\v2\x1c.troupe.marathon.GroupRecordR\x06before\x122\n" +
+	"\x05after\x18\x02 \x01(\v2\x1c.troupe.marathon.GroupRecordR\x05after\"E\n" +
 	"\vReplacement\x12\x16\n" +
 	"\x06former\x18\x01 \x01(\tR\x06former\x12\x1e\n" +
 	"\n" +
@@ -1123,55 +1256,60 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
 	(*Action)(nil),               // 2: troupe.marathon.Action
 	(*DeploymentRecord)(nil),     // 3: troupe.marathon.DeploymentRecord
-	(*Replacement)(nil),          // 4: troupe.marathon.Replacement
-	(*Abort)(nil),                // 5: troupe.marathon.Abort
-	(*Rebalancing)(nil),          // 6: troupe.marathon.Rebalancing
-	(*AppRecord)(nil),            // 7: troupe.marathon.AppRecord
-	(*EarlyCrashes)(nil),         // 8: troupe.marathon.EarlyCrashes
-	(*SecretRestart)(nil),        // 9: troupe.marathon.SecretRestart
-	(*ImageRecord)(nil),          // 10: troupe.marathon.ImageRecord
-	nil,                          // 11: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	nil,                          // 12: troupe.marathon.AppRecord.AuthorsEntry
-	(*ReadinessCheckResult)(nil), // 13: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 14: troupe.marathon.App
-	(*Leaving)(nil),              // 15: troupe.marathon.Leaving
-	(*TaskFailure)(nil),          // 16: troupe.marathon.TaskFailure
-	(*Preemption)(nil),           // 17: troupe.marathon.Preemption
-	(*RolloutRecord)(nil),        // 18: troupe.marathon.RolloutRecord
-	(*durationpb.Duration)(nil),  // 19: google.protobuf.Duration
+	(*GroupRecord)(nil),          // 4: troupe.marathon.GroupRecord
+	(*ChangedGroup)(nil),         // 5: troupe.marathon.ChangedGroup
+	(*Replacement)(nil),          // 6: troupe.marathon.Replacement
+	(*Abort)(nil),                // 7: troupe.marathon.Abort
+	(*Rebalancing)(nil),          // 8: troupe.marathon.Rebalancing
+	(*AppRecord)(nil),            // 9: troupe.marathon.AppRecord
+	(*EarlyCrashes)(nil),         // 10: troupe.marathon.EarlyCrashes
+	(*SecretRestart)(nil),        // 11: troupe.marathon.SecretRestart
+	(*ImageRecord)(nil),          // 12: troupe.marathon.ImageRecord
+	nil,                          // 13: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	nil,                          // 14: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 15: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 16: troupe.marathon.App
+	(*Leaving)(nil),              // 17: troupe.marathon.Leaving
+	(*TaskFailure)(nil),          // 18: troupe.marathon.TaskFailure
+	(*Preemption)(nil),           // 19: troupe.marathon.Preemption
+	(*RolloutRecord)(nil),        // 20: troupe.marathon.RolloutRecord
+	(*durationpb.Duration)(nil),  // 21: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	13, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	15, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	14, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
-	11, // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	4,  // 7: troupe.marathon.DeploymentRecord.replacements:type_name -> troupe.marathon.Replacement
-	15, // 8: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
-	14, // 9: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	12, // 10: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
-	16, // 11: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	17, // 12: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
-	5,  // 13: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
-	6,  // 14: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
-	10, // 15: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
-	18, // 16: troupe.marathon.AppRecord.rollout:type_name -> troupe.marathon.RolloutRecord
-	8,  // 17: troupe.marathon.AppRecord.early_crashes:type_name -> troupe.marathon.EarlyCrashes
-	9,  // 18: troupe.marathon.AppRecord.secret_restart:type_name -> troupe.marathon.SecretRestart
-	19, // 19: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	16, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	13, // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	6,  // 7: troupe.marathon.DeploymentRecord.replacements:type_name -> troupe.marathon.Replacement
+	5,  // 8: troupe.marathon.DeploymentRecord.groups:type_name -> troupe.marathon.ChangedGroup
+	4,  // 9: troupe.marathon.ChangedGroup.before:type_name -> troupe.marathon.GroupRecord
+	4,  // 10: troupe.marathon.ChangedGroup.after:type_name -> troupe.marathon.GroupRecord
+	17, // 11: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
+	16, // 12: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	14, // 13: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	18, // 14: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	19, // 15: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	7,  // 16: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
+	8,  // 17: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
+	12, // 18: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
+	20, // 19: troupe.marathon.AppRecord.rollout:type_name -> troupe.marathon.RolloutRecord
+	10, // 20: troupe.marathon.AppRecord.early_crashes:type_name -> troupe.marathon.EarlyCrashes
+	11, // 21: troupe.marathon.AppRecord.secret_restart:type_name -> troupe.marathon.SecretRestart
+	21, // 22: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -1189,7 +1327,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

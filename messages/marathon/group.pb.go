@@ -242,68 +242,6 @@ func (x *GroupChange) GetEnforceRole() bool {
 	return false
 }
 
-// Stored state of an explicitly created group, without its apps.
-type GroupRecord struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Id           string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
-	Dependencies []string               `protobuf:"bytes,2,rep,name=dependencies" json:"dependencies,omitempty"`
-	// Only for top-level groups.
-	EnforceRole   bool `protobuf:"varint,3,opt,name=enforce_role,json=enforceRole" json:"enforce_role,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GroupRecord) Reset() {
-	*x = GroupRecord{}
-	mi := &file_marathon_group_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GroupRecord) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GroupRecord) ProtoMessage() {}
-
-func (x *GroupRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_group_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GroupRecord.ProtoReflect.Descriptor instead.
-func (*GroupRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_group_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *GroupRecord) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *GroupRecord) GetDependencies() []string {
-	if x != nil {
-		return x.Dependencies
-	}
-	return nil
-}
-
-func (x *GroupRecord) GetEnforceRole() bool {
-	if x != nil {
-		return x.EnforceRole
-	}
-	return false
-}
-
 // Response: GroupsFound.
 type FindGroups struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -316,7 +254,7 @@ type FindGroups struct {
 
 func (x *FindGroups) Reset() {
 	*x = FindGroups{}
-	mi := &file_marathon_group_proto_msgTypes[3]
+	mi := &file_marathon_group_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -328,7 +266,7 @@ func (x *FindGroups) String() string {
 func (*FindGroups) ProtoMessage() {}
 
 func (x *FindGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_group_proto_msgTypes[3]
+	mi := &file_marathon_group_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -341,7 +279,7 @@ func (x *FindGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindGroups.ProtoReflect.Descriptor instead.
 func (*FindGroups) Descriptor() ([]byte, []int) {
-	return file_marathon_group_proto_rawDescGZIP(), []int{3}
+	return file_marathon_group_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FindGroups) GetVersionsOf() string {
@@ -371,7 +309,7 @@ type GroupsFound struct {
 
 func (x *GroupsFound) Reset() {
 	*x = GroupsFound{}
-	mi := &file_marathon_group_proto_msgTypes[4]
+	mi := &file_marathon_group_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -383,7 +321,7 @@ func (x *GroupsFound) String() string {
 func (*GroupsFound) ProtoMessage() {}
 
 func (x *GroupsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_group_proto_msgTypes[4]
+	mi := &file_marathon_group_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -396,7 +334,7 @@ func (x *GroupsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupsFound.ProtoReflect.Descriptor instead.
 func (*GroupsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_group_proto_rawDescGZIP(), []int{4}
+	return file_marathon_group_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GroupsFound) GetGroups() []*GroupRecord {
@@ -431,7 +369,7 @@ type FindHistory struct {
 
 func (x *FindHistory) Reset() {
 	*x = FindHistory{}
-	mi := &file_marathon_group_proto_msgTypes[5]
+	mi := &file_marathon_group_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +381,7 @@ func (x *FindHistory) String() string {
 func (*FindHistory) ProtoMessage() {}
 
 func (x *FindHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_group_proto_msgTypes[5]
+	mi := &file_marathon_group_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +394,7 @@ func (x *FindHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindHistory.ProtoReflect.Descriptor instead.
 func (*FindHistory) Descriptor() ([]byte, []int) {
-	return file_marathon_group_proto_rawDescGZIP(), []int{5}
+	return file_marathon_group_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FindHistory) GetGroup() string {
@@ -484,7 +422,7 @@ type DeleteHistory struct {
 
 func (x *DeleteHistory) Reset() {
 	*x = DeleteHistory{}
-	mi := &file_marathon_group_proto_msgTypes[6]
+	mi := &file_marathon_group_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -496,7 +434,7 @@ func (x *DeleteHistory) String() string {
 func (*DeleteHistory) ProtoMessage() {}
 
 func (x *DeleteHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_group_proto_msgTypes[6]
+	mi := &file_marathon_group_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +447,7 @@ func (x *DeleteHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteHistory.ProtoReflect.Descriptor instead.
 func (*DeleteHistory) Descriptor() ([]byte, []int) {
-	return file_marathon_group_proto_rawDescGZIP(), []int{6}
+	return file_marathon_group_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DeleteHistory) GetGroup() string {
@@ -536,7 +474,7 @@ type HistoryFound struct {
 
 func (x *HistoryFound) Reset() {
 	*x = HistoryFound{}
-	mi := &file_marathon_group_proto_msgTypes[7]
+	mi := &file_marathon_group_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +486,7 @@ func (x *HistoryFound) String() string {
 func (*HistoryFound) ProtoMessage() {}
 
 func (x *HistoryFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_group_proto_msgTypes[7]
+	mi := &file_marathon_group_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +499,7 @@ func (x *HistoryFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryFound.ProtoReflect.Descriptor instead.
 func (*HistoryFound) Descriptor() ([]byte, []int) {
-	return file_marathon_group_proto_rawDescGZIP(), []int{7}
+	return file_marathon_group_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HistoryFound) GetNames() []string {
@@ -575,7 +513,7 @@ var File_marathon_group_proto protoreflect.FileDescriptor
 
 const file_marathon_group_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/group.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x13marathon/call.proto\"\x87\x03\n" +
+	"\x14marathon/group.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\"\x87\x03\n" +
 	"\vChangeGroup\x122\n" +
 	"\x05group\x18\x01 \x01(\v2\x1c.troupe.marathon.GroupChangeR\x05group\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.troupe.marathon.AppChange.KindR\x04kind\x12\x14\n" +
@@ -596,11 +534,7 @@ const file_marathon_group_proto_rawDesc = "" +
 	"\x06fields\x18\x05 \x03(\tR\x06fields\x12\x19\n" +
 	"\bscale_by\x18\x06 \x01(\x01R\ascaleBy\x12\x18\n" +
 	"\aversion\x18\a \x01(\tR\aversion\x12!\n" +
-	"\fenforce_role\x18\b \x01(\bR\venforceRole\"d\n" +
-	"\vGroupRecord\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\"\n" +
-	"\fdependencies\x18\x02 \x03(\tR\fdependencies\x12!\n" +
-	"\fenforce_role\x18\x03 \x01(\bR\venforceRole\"[\n" +
+	"\fenforce_role\x18\b \x01(\bR\venforceRole\"[\n" +
 	"\n" +
 	"FindGroups\x12\x1f\n" +
 	"\vversions_of\x18\x01 \x01(\tR\n" +
@@ -631,34 +565,34 @@ func file_marathon_group_proto_rawDescGZIP() []byte {
 	return file_marathon_group_proto_rawDescData
 }
 
-var file_marathon_group_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_marathon_group_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_marathon_group_proto_goTypes = []any{
 	(*ChangeGroup)(nil),            // 0: troupe.marathon.ChangeGroup
 	(*GroupChange)(nil),            // 1: troupe.marathon.GroupChange
-	(*GroupRecord)(nil),            // 2: troupe.marathon.GroupRecord
-	(*FindGroups)(nil),             // 3: troupe.marathon.FindGroups
-	(*GroupsFound)(nil),            // 4: troupe.marathon.GroupsFound
-	(*FindHistory)(nil),            // 5: troupe.marathon.FindHistory
-	(*DeleteHistory)(nil),          // 6: troupe.marathon.DeleteHistory
-	(*HistoryFound)(nil),           // 7: troupe.marathon.HistoryFound
-	(AppChange_Kind)(0),            // 8: troupe.marathon.AppChange.Kind
-	(*durationpb.Duration)(nil),    // 9: google.protobuf.Duration
-	(*local.Caller)(nil),           // 10: troupe.local.Caller
-	(*consequence.Acceptance)(nil), // 11: troupe.consequence.Acceptance
-	(*AppChange)(nil),              // 12: troupe.marathon.AppChange
+	(*FindGroups)(nil),             // 2: troupe.marathon.FindGroups
+	(*GroupsFound)(nil),            // 3: troupe.marathon.GroupsFound
+	(*FindHistory)(nil),            // 4: troupe.marathon.FindHistory
+	(*DeleteHistory)(nil),          // 5: troupe.marathon.DeleteHistory
+	(*HistoryFound)(nil),           // 6: troupe.marathon.HistoryFound
+	(AppChange_Kind)(0),            // 7: troupe.marathon.AppChange.Kind
+	(*durationpb.Duration)(nil),    // 8: google.protobuf.Duration
+	(*local.Caller)(nil),           // 9: troupe.local.Caller
+	(*consequence.Acceptance)(nil), // 10: troupe.consequence.Acceptance
+	(*AppChange)(nil),              // 11: troupe.marathon.AppChange
+	(*GroupRecord)(nil),            // 12: troupe.marathon.GroupRecord
 }
 var file_marathon_group_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.ChangeGroup.group:type_name -> troupe.marathon.GroupChange
-	8,  // 1: troupe.marathon.ChangeGroup.kind:type_name -> troupe.marathon.AppChange.Kind
-	9,  // 2: troupe.marathon.ChangeGroup.min_running_time:type_name -> google.protobuf.Duration
-	10, // 3: troupe.marathon.ChangeGroup.caller:type_name -> troupe.local.Caller
-	11, // 4: troupe.marathon.ChangeGroup.acceptance:type_name -> troupe.consequence.Acceptance
-	12, // 5: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
+	7,  // 1: troupe.marathon.ChangeGroup.kind:type_name -> troupe.marathon.AppChange.Kind
+	8,  // 2: troupe.marathon.ChangeGroup.min_running_time:type_name -> google.protobuf.Duration
+	9,  // 3: troupe.marathon.ChangeGroup.caller:type_name -> troupe.local.Caller
+	10, // 4: troupe.marathon.ChangeGroup.acceptance:type_name -> troupe.consequence.Acceptance
+	11, // 5: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
 	1,  // 6: troupe.marathon.GroupChange.groups:type_name -> troupe.marathon.GroupChange
-	10, // 7: troupe.marathon.FindGroups.caller:type_name -> troupe.local.Caller
-	2,  // 8: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
-	10, // 9: troupe.marathon.FindHistory.caller:type_name -> troupe.local.Caller
-	10, // 10: troupe.marathon.DeleteHistory.caller:type_name -> troupe.local.Caller
+	9,  // 7: troupe.marathon.FindGroups.caller:type_name -> troupe.local.Caller
+	12, // 8: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
+	9,  // 9: troupe.marathon.FindHistory.caller:type_name -> troupe.local.Caller
+	9,  // 10: troupe.marathon.DeleteHistory.caller:type_name -> troupe.local.Caller
 	11, // [11:11] is the sub-list for method output_type
 	11, // [11:11] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
@@ -672,13 +606,14 @@ func file_marathon_group_proto_init() {
 		return
 	}
 	file_marathon_call_proto_init()
+	file_marathon_deployment_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_group_proto_rawDesc), len(file_marathon_group_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -899,7 +899,7 @@ func (x *Network) GetLabels() map[string]string {
 	return nil
 }
 
-// With both at their defaults, an update starts all new instances before it stops the old ones.
+// With both capacities at their defaults, an old instance stops when a new one is ready.
 type UpgradeStrategy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Fraction of the instances that must be ready at any time during an update, from 0 to 1. Default: 1.
@@ -907,7 +907,10 @@ type UpgradeStrategy struct {
 	// Additional instances that may run during an update, as a fraction from 0 to 1. Default: 1.
 	MaximumOverCapacity *float64 `protobuf:"fixed64,2,opt,name=maximum_over_capacity,json=maximumOverCapacity" json:"maximum_over_capacity,omitempty"`
 	// Try a new version with additional instances before any old one stops. Example: {"instances": 1}
-	Canary        *Canary `protobuf:"bytes,3,opt,name=canary" json:"canary,omitempty"`
+	Canary *Canary `protobuf:"bytes,3,opt,name=canary" json:"canary,omitempty"`
+	// Number of new instances that an update starts at the same time. The next one starts when one of them is ready. Without it, there
+	// is no limit, but while both capacities are 1, Troupe's commands start five, or a twentieth if that is more.
+	MaximumStarts *int32 `protobuf:"varint,4,opt,name=maximum_starts,json=maximumStarts" json:"maximum_starts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -961,6 +964,13 @@ func (x *UpgradeStrategy) GetCanary() *Canary {
 		return x.Canary
 	}
 	return nil
+}
+
+func (x *UpgradeStrategy) GetMaximumStarts() int32 {
+	if x != nil && x.MaximumStarts != nil {
+		return *x.MaximumStarts
+	}
+	return 0
 }
 
 type Canary struct {
@@ -2486,11 +2496,12 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x06labels\x18\x03 \x03(\v2$.troupe.marathon.Network.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x01\n" +
 	"\x0fUpgradeStrategy\x126\n" +
 	"\x17minimum_health_capacity\x18\x01 \x01(\x01R\x15minimumHealthCapacity\x122\n" +
 	"\x15maximum_over_capacity\x18\x02 \x01(\x01R\x13maximumOverCapacity\x12/\n" +
-	"\x06canary\x18\x03 \x01(\v2\x17.troupe.marathon.CanaryR\x06canary\"Z\n" +
+	"\x06canary\x18\x03 \x01(\v2\x17.troupe.marathon.CanaryR\x06canary\x12%\n" +
+	"\x0emaximum_starts\x18\x04 \x01(\x05R\rmaximumStarts\"Z\n" +
 	"\x06Canary\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\x05R\tinstances\x122\n" +
 	"\x15promote_after_seconds\x18\x02 \x01(\x01R\x13promoteAfterSeconds\"X\n" +

@@ -92,6 +92,8 @@ const (
 	RolloutRecord_NOT_READY RolloutRecord_Reason = 2
 	// Pulls of the target's image have failed repeatedly.
 	RolloutRecord_NO_IMAGE RolloutRecord_Reason = 3
+	// The app was scaled down before the target had worked, and the update would have stopped a ready instance.
+	RolloutRecord_SCALED_DOWN RolloutRecord_Reason = 4
 )
 
 // Enum value maps for RolloutRecord_Reason.
@@ -101,12 +103,14 @@ var (
 		1: "CRASHED",
 		2: "NOT_READY",
 		3: "NO_IMAGE",
+		4: "SCALED_DOWN",
 	}
 	RolloutRecord_Reason_value = map[string]int32{
-		"NONE":      0,
-		"CRASHED":   1,
-		"NOT_READY": 2,
-		"NO_IMAGE":  3,
+		"NONE":        0,
+		"CRASHED":     1,
+		"NOT_READY":   2,
+		"NO_IMAGE":    3,
+		"SCALED_DOWN": 4,
 	}
 )
 
@@ -158,7 +162,9 @@ type RolloutRecord struct {
 	// The number of slots, if they have no names.
 	Size int32 `protobuf:"varint,9,opt,name=size" json:"size,omitempty"`
 	// No slot is held, as in the original Marathon.
-	Eager         bool `protobuf:"varint,10,opt,name=eager" json:"eager,omitempty"`
+	Eager bool `protobuf:"varint,10,opt,name=eager" json:"eager,omitempty"`
+	// The number of instances that the app wanted before the target.
+	FormerSize    int32 `protobuf:"varint,11,opt,name=former_size,json=formerSize" json:"former_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +267,13 @@ func (x *RolloutRecord) GetEager() bool {
 		return x.Eager
 	}
 	return false
+}
+
+func (x *RolloutRecord) GetFormerSize() int32 {
+	if x != nil {
+		return x.FormerSize
+	}
+	return 0
 }
 
 // A stored definition of an app.
@@ -401,7 +414,7 @@ var File_marathon_rollout_proto protoreflect.FileDescriptor
 
 const file_marathon_rollout_proto_rawDesc = "" +
 	"\n" +
-	"\x16marathon/rollout.proto\x12\x0ftroupe.marathon\"\xad\x04\n" +
+	"\x16marathon/rollout.proto\x12\x0ftroupe.marathon\"\xdf\x04\n" +
 	"\rRolloutRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x123\n" +
 	"\x06stable\x18\x02 \x01(\v2\x1b.troupe.marathon.AppVersionR\x06stable\x123\n" +
@@ -413,7 +426,9 @@ const file_marathon_rollout_proto_rawDesc = "" +
 	"\badvanced\x18\b \x03(\tR\badvanced\x12\x12\n" +
 	"\x04size\x18\t \x01(\x05R\x04size\x12\x14\n" +
 	"\x05eager\x18\n" +
-	" \x01(\bR\x05eager\"Y\n" +
+	" \x01(\bR\x05eager\x12\x1f\n" +
+	"\vformer_size\x18\v \x01(\x05R\n" +
+	"formerSize\"Y\n" +
 	"\x05Phase\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aPENDING\x10\x01\x12\x0f\n" +
@@ -421,12 +436,13 @@ const file_marathon_rollout_proto_rawDesc = "" +
 	"\aSTALLED\x10\x03\x12\n" +
 	"\n" +
 	"\x06FAILED\x10\x04\x12\f\n" +
-	"\bCOMPLETE\x10\x05\"<\n" +
+	"\bCOMPLETE\x10\x05\"M\n" +
 	"\x06Reason\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aCRASHED\x10\x01\x12\r\n" +
 	"\tNOT_READY\x10\x02\x12\f\n" +
-	"\bNO_IMAGE\x10\x03\"L\n" +
+	"\bNO_IMAGE\x10\x03\x12\x0f\n" +
+	"\vSCALED_DOWN\x10\x04\"L\n" +
 	"\n" +
 	"AppVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +

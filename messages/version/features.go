@@ -47,6 +47,7 @@ var Features = []Feature{
 	PausedJobs,
 	HostPathSnapshots,
 	DeclinedSnapshots,
+	{7, "limits of simultaneous starts", "upgradeStrategy.maximumStarts", Servers},
 	GivenPorts,
 }
 

@@ -37,7 +37,7 @@ var fieldTable = map[string]string{
 	"resources":      `cpus disk gpus mem`,
 	"seccomp":        `profileName unconfined`,
 	"shell":          `argv? shell`,
-	"upgrade":        `maximumOverCapacity minimumHealthCapacity + canary`,
+	"upgrade":        `maximumOverCapacity minimumHealthCapacity + canary maximumStarts`,
 	"versionInfo":    `lastConfigChangeAt lastScalingAt`,
 	"volume":         `containerPath external:external hostPath mode persistent:persistent secret + content file image owner permissions`,
 	"healthCheck": `command:command delaySeconds gracePeriodSeconds ignoreHttp1xx intervalSeconds ipProtocol maxConsecutiveFailures path port

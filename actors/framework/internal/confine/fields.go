@@ -59,7 +59,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.ResourceLimits":   {allowed: "cpus mem"},
 	"troupe.marathon.ShellOrArguments": {allowed: "shell argv"},
 	"troupe.marathon.TcpCheck":         {allowed: "portIndex", excluded: "port endpoint"},
-	"troupe.marathon.UpgradeStrategy":  {allowed: "minimumHealthCapacity maximumOverCapacity canary"},
+	"troupe.marathon.UpgradeStrategy":  {allowed: "minimumHealthCapacity maximumOverCapacity canary maximumStarts"},
 	"troupe.marathon.Canary":           {allowed: "instances promoteAfterSeconds"},
 	"troupe.marathon.Release":          {allowed: "cmd args timeoutSeconds"},
 	"troupe.marathon.VersionInfo":      {allowed: "lastScalingAt lastConfigChangeAt appliedInstances"},
