@@ -7,7 +7,7 @@
 package chronos
 
 import (
-	_ "github.com/troupe-project/troupe/messages/consequence"
+	consequence "github.com/troupe-project/troupe/messages/consequence"
 	local "github.com/troupe-project/troupe/messages/local"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -183,11 +183,14 @@ type PrepareRevision struct {
 	Remove []string `protobuf:"bytes,4,rep,name=remove" json:"remove,omitempty"`
 	// For a rollback: the key of a committed revision, whose jobs replace `jobs`.
 	Restores string `protobuf:"bytes,5,opt,name=restores" json:"restores,omitempty"`
-	// The rollback skips no job.
+	// Accepts the consequences of the rollback.
 	Force bool `protobuf:"varint,6,opt,name=force" json:"force,omitempty"`
 	// The jobs belong to no project, and can be in any group. Each changes with its own step of an operation; the client chooses the key.
-	ForSteps      bool          `protobuf:"varint,7,opt,name=for_steps,json=forSteps" json:"for_steps,omitempty"`
-	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	ForSteps bool `protobuf:"varint,7,opt,name=for_steps,json=forSteps" json:"for_steps,omitempty"`
+	// `restores` is the key of a revision that Marathon has only recorded. Its jobs are those before the next commit.
+	Recorded      bool                    `protobuf:"varint,20,opt,name=recorded" json:"recorded,omitempty"`
+	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -271,9 +274,23 @@ func (x *PrepareRevision) GetForSteps() bool {
 	return false
 }
 
+func (x *PrepareRevision) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
 func (x *PrepareRevision) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
+	}
+	return nil
+}
+
+func (x *PrepareRevision) GetAcceptance() *consequence.Acceptance {
+	if x != nil {
+		return x.Acceptance
 	}
 	return nil
 }
@@ -487,7 +504,7 @@ const file_chronos_revision_proto_rawDesc = "" +
 	"\tfor_steps\x18\f \x01(\bR\bforSteps\x1a;\n" +
 	"\rRefusalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\x02\n" +
 	"\x0fPrepareRevision\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12'\n" +
@@ -495,8 +512,12 @@ const file_chronos_revision_proto_rawDesc = "" +
 	"\x06remove\x18\x04 \x03(\tR\x06remove\x12\x1a\n" +
 	"\brestores\x18\x05 \x01(\tR\brestores\x12\x14\n" +
 	"\x05force\x18\x06 \x01(\bR\x05force\x12\x1b\n" +
-	"\tfor_steps\x18\a \x01(\bR\bforSteps\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xcd\x01\n" +
+	"\tfor_steps\x18\a \x01(\bR\bforSteps\x12\x1a\n" +
+	"\brecorded\x18\x14 \x01(\bR\brecorded\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
+	"\n" +
+	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
+	"acceptance\"\xcd\x01\n" +
 	"\x10RevisionPrepared\x124\n" +
 	"\achanges\x18\x01 \x03(\v2\x1a.troupe.chronos.PlannedJobR\achanges\x12G\n" +
 	"\askipped\x18\x02 \x03(\v2-.troupe.chronos.RevisionPrepared.SkippedEntryR\askipped\x1a:\n" +
@@ -532,17 +553,18 @@ func file_chronos_revision_proto_rawDescGZIP() []byte {
 
 var file_chronos_revision_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_chronos_revision_proto_goTypes = []any{
-	(*RevisionRecord)(nil),   // 0: troupe.chronos.RevisionRecord
-	(*PrepareRevision)(nil),  // 1: troupe.chronos.PrepareRevision
-	(*RevisionPrepared)(nil), // 2: troupe.chronos.RevisionPrepared
-	(*FindRevision)(nil),     // 3: troupe.chronos.FindRevision
-	(*RevisionFound)(nil),    // 4: troupe.chronos.RevisionFound
-	nil,                      // 5: troupe.chronos.RevisionRecord.RefusalsEntry
-	nil,                      // 6: troupe.chronos.RevisionPrepared.SkippedEntry
-	nil,                      // 7: troupe.chronos.RevisionFound.RefusalsEntry
-	(*Job)(nil),              // 8: troupe.chronos.Job
-	(*local.Caller)(nil),     // 9: troupe.local.Caller
-	(*PlannedJob)(nil),       // 10: troupe.chronos.PlannedJob
+	(*RevisionRecord)(nil),         // 0: troupe.chronos.RevisionRecord
+	(*PrepareRevision)(nil),        // 1: troupe.chronos.PrepareRevision
+	(*RevisionPrepared)(nil),       // 2: troupe.chronos.RevisionPrepared
+	(*FindRevision)(nil),           // 3: troupe.chronos.FindRevision
+	(*RevisionFound)(nil),          // 4: troupe.chronos.RevisionFound
+	nil,                            // 5: troupe.chronos.RevisionRecord.RefusalsEntry
+	nil,                            // 6: troupe.chronos.RevisionPrepared.SkippedEntry
+	nil,                            // 7: troupe.chronos.RevisionFound.RefusalsEntry
+	(*Job)(nil),                    // 8: troupe.chronos.Job
+	(*local.Caller)(nil),           // 9: troupe.local.Caller
+	(*consequence.Acceptance)(nil), // 10: troupe.consequence.Acceptance
+	(*PlannedJob)(nil),             // 11: troupe.chronos.PlannedJob
 }
 var file_chronos_revision_proto_depIdxs = []int32{
 	8,  // 0: troupe.chronos.RevisionRecord.jobs:type_name -> troupe.chronos.Job
@@ -551,15 +573,16 @@ var file_chronos_revision_proto_depIdxs = []int32{
 	8,  // 3: troupe.chronos.RevisionRecord.former:type_name -> troupe.chronos.Job
 	8,  // 4: troupe.chronos.PrepareRevision.jobs:type_name -> troupe.chronos.Job
 	9,  // 5: troupe.chronos.PrepareRevision.caller:type_name -> troupe.local.Caller
-	10, // 6: troupe.chronos.RevisionPrepared.changes:type_name -> troupe.chronos.PlannedJob
-	6,  // 7: troupe.chronos.RevisionPrepared.skipped:type_name -> troupe.chronos.RevisionPrepared.SkippedEntry
-	9,  // 8: troupe.chronos.FindRevision.caller:type_name -> troupe.local.Caller
-	7,  // 9: troupe.chronos.RevisionFound.refusals:type_name -> troupe.chronos.RevisionFound.RefusalsEntry
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	10, // 6: troupe.chronos.PrepareRevision.acceptance:type_name -> troupe.consequence.Acceptance
+	11, // 7: troupe.chronos.RevisionPrepared.changes:type_name -> troupe.chronos.PlannedJob
+	6,  // 8: troupe.chronos.RevisionPrepared.skipped:type_name -> troupe.chronos.RevisionPrepared.SkippedEntry
+	9,  // 9: troupe.chronos.FindRevision.caller:type_name -> troupe.local.Caller
+	7,  // 10: troupe.chronos.RevisionFound.refusals:type_name -> troupe.chronos.RevisionFound.RefusalsEntry
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_chronos_revision_proto_init() }
