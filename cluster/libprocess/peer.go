@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/internal/relay"
 )
 
 const (
@@ -48,6 +50,7 @@ type peer struct {
 	over            bool
 	queue           net.Buffers
 	queued          int
+	relayed         relay.Backlog
 	writing         bool
 	members         map[string]member // by ID, as in the fields below
 	authentications map[string]*authentication
@@ -132,7 +135,7 @@ func (p *peer) send(from, to string, message proto.Message) {
 		p.server.config.Log.Error().Err(err).Str("to", to).Msgf("failed to send %s", mesosName(message))
 		return
 	}
-	p.write(p.server.encode(from, UPID{to, p.address}, mesosName(message), body))
+	p.write(p.server.encode(from, UPID{to, p.address}, mesosName(message), body), relay.Is(message))
 }
 
 // encode encodes a message like libprocess, with the whole body in one chunk.
@@ -146,7 +149,7 @@ func (s *Server) encode(from string, to UPID, name string, body []byte) net.Buff
 	return net.Buffers{fmt.Appendf(head, "Transfer-Encoding: chunked\r\n\r\n%x\r\n", len(body)), body, []byte("\r\n0\r\n\r\n")}
 }
 
-func (p *peer) write(parts net.Buffers) {
+func (p *peer) write(parts net.Buffers, isRelayed bool) {
 	size := 0
 	for _, part := range parts {
 		size += len(part)
@@ -156,7 +159,11 @@ func (p *peer) write(parts net.Buffers) {
 	if p.over {
 		return
 	}
-	if p.queued > 0 && p.queued+size > queueLimit {
+	if isRelayed {
+		if !p.relayed.Add(p.queued, size, queueLimit) {
+			return
+		}
+	} else if others := p.relayed.Others(p.queued); others > 0 && others+size > queueLimit {
 		go p.end(errSlow)
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/internal/relay"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/stack"
@@ -41,7 +42,8 @@ type session struct {
 	mu       sync.Mutex
 	broken   error // why the session ended; nil while it is open
 	queue    []chunk
-	queued   int                // bytes in queue
+	queued   int // bytes in queue
+	relayed  relay.Backlog
 	enqueued uint64             // total number of items ever queued
 	writing  bool               // whether a goroutine is writing
 	due      bool               // whether to send a frame even if the queue is empty
@@ -105,6 +107,10 @@ func (s *session) sendLetter(to, from *actor.PID, message proto.Message) {
 		s.t.unsendable(to, message, fmt.Errorf("%s can't be sent between nodes", name))
 		return
 	}
+	if len(from.GetId()) > maxName { // The peer would reject it.
+		s.t.unsendable(to, message, fmt.Errorf("the name of the sender has more than %d bytes", maxName))
+		return
+	}
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
 	encoded, err := codec.AppendSent((*scratch)[:0], message)
@@ -117,7 +123,12 @@ func (s *session) sendLetter(to, from *actor.PID, message proto.Message) {
 		return
 	}
 	l := queuedMessage{to: to.Id, from: from.GetId(), name: string(name), message: encoded}
-	if err := s.put(l.bodySize()+itemOverhead, l.appendTo); err != nil {
+	if size := l.bodySize() + itemOverhead; relay.Is(message) {
+		err = s.putRelayed(size, l.appendTo)
+	} else {
+		err = s.put(size, l.appendTo)
+	}
+	if err != nil {
 		s.t.deadLetter(to, message)
 		return
 	}
@@ -137,10 +148,26 @@ var errNotStanding = errors.New("stream is closed")
 func (s *session) put(size int, appendTo func([]byte) []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.broken == nil && s.queued > 0 && s.queued+size > s.room() {
+	if queued := s.relayed.Others(s.queued); s.broken == nil && queued > 0 && queued+size > s.room() {
 		s.t.count("transport/overflows", 1)
 		s.failLocked(errOverflow)
 	}
+	return s.appendLocked(size, appendTo)
+}
+
+// putRelayed is like put, but drops the item instead of ending the session.
+func (s *session) putRelayed(size int, appendTo func([]byte) []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.relayed.Add(s.queued, size, s.room()) {
+		s.t.count("transport/messages_dropped", 1)
+		s.t.dropped.Warn().Str("peer", s.peer.text()).Err(errOverflow).Msg("dropped a message between a scheduler and an executor")
+		return errOverflow
+	}
+	return s.appendLocked(size, appendTo)
+}
+
+func (s *session) appendLocked(size int, appendTo func([]byte) []byte) error {
 	if s.broken != nil {
 		return errNotStanding
 	}

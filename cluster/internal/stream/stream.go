@@ -9,7 +9,8 @@
 //
 // Guarantees: events arrive in order until the stream ends. A client that reads too slowly never uses more memory than
 // Limit and one event, and never delays the actor. Such a client is disconnected. It must subscribe again and then
-// receives the current state, as after any other disconnection.
+// receives the current state, as after any other disconnection. Messages between schedulers and executors have a limit
+// of their own, beyond which they are dropped.
 package stream
 
 import (
@@ -24,6 +25,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/internal/relay"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
@@ -61,9 +63,10 @@ type Stream struct {
 	full    []batch // full batches of unsent records, oldest first
 	pending batch   // the following records
 	waiting int     // total size of these records in bytes
-	closed  bool    // no more records are accepted
-	failure error   // reason why the stream ended, if it failed
-	cut     func()  // cancels the current write
+	relayed relay.Backlog
+	closed  bool   // no more records are accepted
+	failure error  // reason why the stream ended, if it failed
+	cut     func() // cancels the current write
 
 	wake chan struct{} // contains a token while there is something to do for Serve
 	// begun is the time when the client last received an event or had an empty queue.
@@ -123,11 +126,15 @@ func (s *Stream) queue(event proto.Message) {
 		s.fail(err)
 		return
 	}
-	// A single event may exceed the limit, because it could otherwise never be delivered.
-	switch size := s.waiting + len(encoded); {
-	case s.waiting == 0:
+	if s.waiting == 0 {
 		s.move()
-	case size > s.limit && !s.mayWait(size):
+	}
+	// A single event may exceed the limit, because it could otherwise never be delivered.
+	if relay.Is(event) {
+		if !s.relayed.Add(s.waiting, len(encoded), s.room()) {
+			return
+		}
+	} else if others := s.relayed.Others(s.waiting); others > 0 && others+len(encoded) > s.room() {
 		s.fail(ErrTooSlow)
 		return
 	}
@@ -139,9 +146,12 @@ func (s *Stream) queue(event proto.Message) {
 	s.notify()
 }
 
-// mayWait reports whether the queue may exceed the limit.
-func (s *Stream) mayWait(size int) bool {
-	return size <= readersShare*s.limit && time.Since(s.begun)-time.Duration(s.moved.Load()) < timeout
+// room returns the current limit of the queue.
+func (s *Stream) room() int {
+	if time.Since(s.begun)-time.Duration(s.moved.Load()) < timeout {
+		return readersShare * s.limit
+	}
+	return s.limit
 }
 
 func (s *Stream) move() { s.moved.Store(int64(time.Since(s.begun))) }

@@ -129,6 +129,20 @@ func TestQueueLimit(t *testing.T) {
 	}
 }
 
+func TestRelayedMessagesEndNoStream(t *testing.T) {
+	relayed := &schedulerv1.Event{Type: schedulerv1.Event_MESSAGE.Enum(), Message: &schedulerv1.Event_Message{Data: make([]byte, 400)}}
+	s := New(web.ApplicationJSON, 1000)
+	for range 100 {
+		receive(s, relayed)
+	}
+	s.begun = s.begun.Add(-timeout) // The client has stopped reading.
+	receive(s, message("the last event"), &local.CloseStream{})
+	w := httptest.NewRecorder()
+	if err := s.Serve(t.Context(), w); err != nil || !strings.Contains(w.Body.String(), "the last event") || w.Body.Len() > 6000 {
+		t.Errorf("Serve returned %v and wrote %d bytes", err, w.Body.Len())
+	}
+}
+
 // The queue of a client that reads can be longer, so that a response with many events is delivered completely.
 func TestQueueLimitOfReader(t *testing.T) {
 	const events, size = readersShare - 1, 1000
