@@ -18,6 +18,7 @@ func TestGoInDocs(t *testing.T) {
 		"docs/frameworks/simulation.md":       {"actors/simulation/cluster/example_test.go"},
 		"docs/frameworks/programs.md": {
 			"cmd/examples/mapreduce/main.go", "cmd/examples/mapreduce/scheduler.go", "cmd/examples/mapreduce/mapper.go", "cmd/examples/mapreduce/simulation_test.go",
+			"actors/sdk/protoactor/example_test.go", "actors/sdk/protoactor/example_test.go",
 		},
 	} {
 		var compiled string

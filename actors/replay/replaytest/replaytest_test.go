@@ -1,6 +1,7 @@
 package replaytest_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/replay"
 	"github.com/troupe-project/troupe/actors/replay/replaytest"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/trace"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -192,6 +194,30 @@ func (decliner) Update(*framework.Session, *mesos.TaskStatus) {}
 func (decliner) Offers(s *framework.Session, offers []*mesos.Offer) {
 	for _, offer := range offers {
 		s.Decline(offer)
+	}
+}
+
+func TestFolderWithAllProcesses(t *testing.T) {
+	dir := t.TempDir()
+	setRewrite(t, "false")
+	program := sdk.Program{Actors: map[actors.Kind]actors.Spec{"echo": times(1)}}
+	checkFolder := func() string { return failureOf(t, func(t testing.TB) { replaytest.CheckProgram(t, dir, program) }) }
+	if failure := checkFolder(); !strings.Contains(failure, "contains no recordings") {
+		t.Errorf("empty folder: %q", failure)
+	}
+	differing := strings.Replace(once, `> send a@10.0.0.2`, `> send b@10.0.0.2`, 1)
+	for name, text := range map[string]string{"scheduler.trace": once, "host-1/a.txt": once, "host-2/b.trace": differing, "README.md": ""} {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if failure := checkFolder(); !strings.Contains(failure, "host-2/b.trace") {
+		t.Errorf("one process differs: %q", failure)
+	}
+	setRewrite(t, "true")
+	if failure := checkFolder(); failure != "" || content(t, dir+"/scheduler.trace") != once {
+		t.Errorf("with -rewrite: %q", failure)
 	}
 }
 

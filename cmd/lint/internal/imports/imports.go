@@ -54,7 +54,7 @@ var rules = []rule{
 	{module + "actors/ordered", module, []string{module + "actors/ordered"}, aPartOfState},
 	{module + "actors/image", module + "actors", []string{contract, module + "actors/image"}, aPartOfState},
 	{module, protoactor, []string{},
-		"only actors/live and cluster/transport may use protoactor, so that it can be replaced"},
+		"only the live runtime, the transport and the bridge of the SDK may use protoactor, so that it can be replaced"},
 }
 
 // translation lists the package that translates Compose files, and the packages of the command troupe that it may import. They may
@@ -112,7 +112,7 @@ const aPartOfState = "domain actors import it, so it must not depend on a runtim
 const forAllTests = module + "isolation/host/hosttest$"
 
 // mayUseProtoactor lists the packages that may import protoactor.
-var mayUseProtoactor = []string{module + "actors/live", module + "cluster/transport"}
+var mayUseProtoactor = []string{module + "actors/live", module + "actors/sdk/protoactor", module + "cluster/transport", module + "benchmarks"}
 
 // around lists the directories in actors/ that contain no domain actors, but runtimes and helpers. Domain actors only
 // exchange messages, and package purity checks that they don't use clocks, random numbers or I/O.

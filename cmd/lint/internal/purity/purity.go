@@ -30,7 +30,8 @@ var forbiddenImports = map[string]string{
 	"os": "send a message to an adapter", "os/exec": "send a message to an adapter",
 	"io/fs": "send a message to an adapter", "syscall": "send a message to an adapter",
 	"sync": "an actor handles one message at a time and shares nothing", "sync/atomic": "an actor handles one message at a time and shares nothing",
-	"context": "an actor never waits: use correlation ids and timers", "log": "use ctx.Log",
+	"database/sql": "send a message to an adapter",
+	"context":      "an actor never waits: use correlation ids and timers", "log": "use ctx.Log",
 	"google.golang.org/protobuf/encoding/prototext": "its text differs from build to build: use codec.Describe or codec.AppendJSON",
 	"google.golang.org/protobuf/encoding/protojson": "its text differs from build to build: use codec.Describe or codec.AppendJSON",
 }
@@ -46,6 +47,9 @@ var forbiddenTime = map[string]string{
 	"Now": "use ctx.Now", "Since": "use ctx.Now", "Until": "use ctx.Now", "Sleep": "use ctx.After", "After": "use ctx.After",
 	"AfterFunc": "use ctx.After", "NewTimer": "use ctx.After", "NewTicker": "use ctx.After", "Tick": "use ctx.After",
 }
+
+// forbiddenUUID lists the functions of package uuid with random results.
+var forbiddenUUID = map[string]string{"New": "use ctx.NewID", "NewString": "use ctx.NewID", "NewRandom": "use ctx.NewID", "NewV7": "use ctx.NewID"}
 
 // waiver marks a map iteration whose order doesn't matter: a comment on the line of the `range` or the line above.
 const waiver = "any order:"
@@ -105,6 +109,7 @@ func checkNode(pass *analysis.Pass, node ast.Node, waived map[int]bool) {
 	case *ast.SelectorExpr:
 		checkFunction(pass, node, "time", forbiddenTime)
 		checkFunction(pass, node, "google.golang.org/protobuf/proto", forbiddenProto)
+		checkFunction(pass, node, "github.com/google/uuid", forbiddenUUID)
 		checkMessageText(pass, node)
 	case *ast.CallExpr:
 		checkPrinted(pass, node)
