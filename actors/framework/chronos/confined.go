@@ -13,14 +13,21 @@ import (
 
 // This file contains the rules for confined jobs. Package confine lists the fields that they may use.
 
-// confine decides whether a complete definition is confined, and checks it and its tasks. existing is nil for a new job.
-func (c *Chronos) confine(job *pb.Job, existing *job) *pb.Refused {
-	var before *pb.Job
+// confine decides whether the complete definition in a new record is confined, and checks it and its tasks. existing is nil for a new job.
+func (c *Chronos) confine(r *pb.JobRecord, existing *job) *pb.Refused {
+	job := r.Job
+	var before, stored *pb.Job
 	if existing != nil {
-		before = existing.record.Job
+		before, stored = existing.record.Job, authorizedPart(existing.record)
 	}
 	requested, limited := job.Confined, c.rights().Confines(job.Group())
 	confined := job.GetConfined() || requested == nil && before.GetConfined()
+	isChanged := before == nil || !onlyPauses(before, job)
+	r.AdminsOnly = job.IsComposeService() && !(limited && isChanged) && (existing == nil || existing.record.AdminsOnly)
+	if r.AdminsOnly && requested == nil && isChanged { // The rule is that of Marathon for the other services.
+		isDefault := before == nil && confine.IsDefault(c.versions, networkGroups(job) != nil)
+		confined = (confined || isDefault) && needsNoPrivilege(job) && confine.Registry(job.Container.GetImage()) == nil
+	}
 	job.Confined = nil
 	if !confined && limited && (before == nil || !proto.Equal(definitionOf(before), definitionOf(job))) {
 		if confined = true; requested != nil {
@@ -38,10 +45,6 @@ func (c *Chronos) confine(job *pb.Job, existing *job) *pb.Refused {
 		confine.Fields(job, report)
 	}
 	confine.Labels(job, before, report)
-	var stored *pb.Job
-	if existing != nil {
-		stored = authorizedPart(existing.record)
-	}
 	for _, violation := range violations(job, stored, c.rights()) {
 		if violation.Forbidden {
 			return &pb.Refused{Status: forbidden, Message: fmt.Sprintf("job '%s': %v", job.Name, violation)}
@@ -52,6 +55,15 @@ func (c *Chronos) confine(job *pb.Job, existing *job) *pb.Refused {
 		return refuse("job '%s': %s", job.Name, strings.Join(problems, ". "))
 	}
 	return nil
+}
+
+// needsNoPrivilege reports whether the job of a Compose service has nothing that confinement forbids.
+func needsNoPrivilege(job *pb.Job) bool {
+	job = definitionOf(job)
+	job.Confined = new(true)
+	isAllowed := job.IsComposeService() && confine.CheckSize(confine.Size(job)) == nil
+	confine.Fields(job, func(string, error) { isAllowed = false })
+	return isAllowed && len(violations(job, nil, nil)) == 0
 }
 
 // checkArguments refuses a deployer's arguments for an unconfined job, because they become part of its shell command.

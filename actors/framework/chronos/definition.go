@@ -54,7 +54,7 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	if refused := checkNetwork(job, before); refused != nil {
 		return refused
 	}
-	if refused := c.confine(job, before); refused != nil {
+	if refused := c.confine(r, before); refused != nil {
 		return refused
 	}
 	if job.GetConfined() {

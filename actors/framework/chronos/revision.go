@@ -146,7 +146,7 @@ func rollbackObstacle(latest, earlier *pb.Job) string {
 		return "its volumes would change"
 	case writes && latest.Container.Image != earlier.Container.Image:
 		return "its image would change on a writable volume"
-	case latest.GetConfined() && !earlier.GetConfined():
+	case latest.GetConfined() && !earlier.GetConfined() && !needsNoPrivilege(earlier):
 		return "it would lose a restriction"
 	}
 	return ""
@@ -262,7 +262,9 @@ func (c *Chronos) commit(s *framework.Session, r *pb.RevisionRecord) {
 	}
 	for _, job := range r.Jobs {
 		if j := c.jobs[job.Name]; j == nil || !proto.Equal(definitionOf(authorizedPart(j.record)), job) {
-			change(job.Name, putOf(job), func() *pb.Refused { return c.putJob(s, putOf(job)) })
+			put := putOf(proto.CloneOf(job))
+			put.Job.Confined = new(job.GetConfined()) // The preparation has decided this.
+			change(job.Name, put, func() *pb.Refused { return c.putJob(s, put) })
 		}
 	}
 	for _, name := range r.Remove {

@@ -233,7 +233,7 @@ func (m *Marathon) authorizeDismissal(ended []*deployment, next []definition.Cha
 		return refused
 	}
 	for _, c := range back {
-		if c.After.GetConfined() && !m.apps.Get(c.ID).current().GetConfined() {
+		if c.After.GetConfined() && isPrivileged(m.apps.Get(c.ID).current()) {
 			return refusal.Forbidden("Not authorized: only an admin of / can restore the version of %s that is not confined; cancel the deployment without force", c.ID)
 		}
 	}
@@ -251,8 +251,12 @@ func (m *Marathon) undoWouldLiftRestrictions(id string) bool {
 func liftsRestrictions(latest, earlier *pb.App) bool {
 	deployer := rights.Levels(map[string]rights.Level{appid.Parent(earlier.GetId()): rights.Deployer})
 	forbidden := func(v admission.Violation) bool { return v.Forbidden }
-	return latest.GetConfined() && (!earlier.GetConfined() || slices.ContainsFunc(task.Violations(earlier, latest, deployer), forbidden))
+	return latest.GetConfined() && (isPrivileged(earlier) || slices.ContainsFunc(task.Violations(earlier, latest, deployer), forbidden))
 }
+
+// isPrivileged reports whether only an admin of / may return to a definition. A service of Compose that is merely from before a deployer's
+// first change gives nobody more access.
+func isPrivileged(def *pb.App) bool { return !def.GetConfined() && !needsNoPrivilege(def) }
 
 // authorizeRegrouping checks the records of groups that a request changes. An enforced role subjects a group to its
 // quota, so only an admin of / can end that.

@@ -22,10 +22,12 @@ import (
 // admitTasks reports the violations of a new definition. It returns a refusal if the author may not join a network group.
 func (m *Marathon) admitTasks(p *refusal.Problems, c definition.Change) *pb.Refused {
 	for _, violation := range task.Violations(c.After, c.Before, m.rights()) {
-		if violation.Forbidden && violation.Path == admission.GroupsPath {
+		switch {
+		case !violation.Forbidden || violation.Path != admission.GroupsPath:
+			p.Report(task.PlaceOfViolation(c.After, violation), violation.Err)
+		case !m.mayShareNetwork(c, violation.Name):
 			return refusal.Forbidden("%s %v", c.ID, violation.Err)
 		}
-		p.Report(task.PlaceOfViolation(c.After, violation), violation.Err)
 	}
 	for i, container := range c.After.GetPod().GetContainers() { // The draft of a pod has no containers.
 		if err := images.CheckUse(container.GetImage().GetId(), appid.Parent(c.ID)); err != nil {

@@ -10,7 +10,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -23,6 +25,9 @@ import (
 func (m *Marathon) confine(p *refusal.Problems, c definition.Change) {
 	requested, limited := c.After.Confined, m.rights().Confines(appid.Parent(c.ID))
 	confined := c.After.GetConfined() || requested == nil && c.Before.GetConfined()
+	if !limited && m.dependsOnNeeds(c) {
+		confined = m.canConfine(c)
+	}
 	c.After.Confined = nil
 	if !confined && limited && (c.Before.GetConfined() || !definition.OnlyScales(c.Before, c.After)) {
 		if confined = true; requested != nil {
@@ -35,12 +40,53 @@ func (m *Marathon) confine(p *refusal.Problems, c definition.Change) {
 		}
 		c.After.Confined = new(true)
 		validateConfined(c.After, p.Report)
-		m.checkServicePorts(p, c)
-		if (c.After.GetCpus() == 0 || c.After.GetMem() < 1) && !definition.IsPod(c.After) && !definition.OnlyScales(c.Before, c.After) {
+		m.checkFixedPorts(p, c)
+		if requestsNothing(c.After) && !definition.IsPod(c.After) && !definition.OnlyScales(c.Before, c.After) {
 			p.Add("/", "a confined app must request cpus and at least 1 MB of mem, because quotas count only what tasks request")
 		}
 	}
 	confine.Labels(asWritten(c.After), asWritten(c.Before), p.Report)
+}
+
+func requestsNothing(def *pb.App) bool { return def.GetCpus() == 0 || def.GetMem() < 1 }
+
+// dependsOnNeeds reports whether an admin's service of Compose is confined exactly if it can be. A new one then runs as if a deployer had
+// applied it. An admin can still add a privilege later, unless a deployer has changed the service. An unconfined one stays so.
+func (m *Marathon) dependsOnNeeds(c definition.Change) bool {
+	isWritten := c.Asked != nil && c.Asked.Kind != pb.AppChange_RESTORE && c.After.Version == nil
+	switch {
+	case !isWritten || !c.After.IsComposeService() || c.Asked.App.Confined != nil:
+		return false
+	case c.Before == nil:
+		return confine.IsDefault(m.versions, definition.SharedNetwork(c.After) != nil)
+	}
+	return c.Before.GetConfined() && m.apps.Get(c.ID).record.GetAdminsOnly() && !c.OnlyScales()
+}
+
+// canConfine reports whether the new definition of a change would be accepted and would start if it were confined.
+func (m *Marathon) canConfine(c definition.Change) bool {
+	c.After = proto.CloneOf(c.After)
+	c.After.Confined = new(true)
+	p := &refusal.Problems{}
+	m.checkClaims(p, []definition.Change{c})
+	if definition.ImageOf(c.After) != definition.ImageOf(c.Before) {
+		p.Report("/container/docker/image", confine.Registry(definition.ImageOf(c.After)))
+	}
+	return p.Refusal() == nil && needsNoPrivilege(c.After)
+}
+
+// needsNoPrivilege reports whether a service of Compose has nothing that confinement forbids.
+func needsNoPrivilege(def *pb.App) bool {
+	if !def.IsComposeService() || requestsNothing(def) {
+		return false
+	}
+	def = proto.CloneOf(def)
+	def.Confined = new(true)
+	p := &refusal.Problems{}
+	validateConfined(def, p.Report)
+	checkRoutingLabels(p, def, ingress.DomainsOf(def))
+	p.Report("/", confine.CheckSize(confine.Size(def)))
+	return p.Refusal() == nil && len(task.Violations(def, nil, nil)) == 0
 }
 
 // asWritten returns an app or pod in the form that clients send.
@@ -117,18 +163,6 @@ func claimsOf(a *pb.App) (claims []claim) {
 		}
 	}
 	return claims
-}
-
-// checkServicePorts limits a confined app to the ports that Marathon assigns. HAProxy listens on a service port, and any other
-// one, such as 22, can belong to a service of its host. An app keeps the ports that an earlier version has accepted.
-func (m *Marathon) checkServicePorts(p *refusal.Problems, c definition.Change) {
-	had := claimsOf(c.Before)
-	for _, one := range claimsOf(c.After) {
-		isForeign := one.port != 0 && (one.port < int(m.config.FirstPort) || one.port > int(m.config.LastPort))
-		if isForeign && !(c.Before.GetConfined() && slices.Contains(had, one)) {
-			p.Add(one.path, "a confined app can't have the %s; expected one from %d to %d", one.what, m.config.FirstPort, m.config.LastPort)
-		}
-	}
 }
 
 // checkClaims rejects confined apps that would receive the requests of an app in another group. The message doesn't name

@@ -178,6 +178,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	defer m.markDirty(c.ID)
 	defer m.keep(a)
 	defer m.noteAuthor(a, version)
+	m.noteGifts(a, c)
 	a.record.Abort = nil
 	// The deployment of a failing version may have succeeded, since it is complete as soon as the tasks have started.
 	if a.fails() || m.isBetweenCrashes(s, a) {

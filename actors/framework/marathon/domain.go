@@ -90,6 +90,10 @@ func (r routedApps) Serve(id string, targets []*ingress.Target) {
 	}
 }
 
+func (r routedApps) IsRestricted(id string) bool {
+	return r.Definition(id).GetConfined() && !r.m.apps.Get(id).record.GetAdminsOnly()
+}
+
 func (r routedApps) Runs(task string) bool {
 	return r.m.instances[task] != nil && r.m.instances[task].runs()
 }

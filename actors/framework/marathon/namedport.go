@@ -41,7 +41,7 @@ func (m *Marathon) lacksPorts(s *framework.Session, d *demand, offer *mesos.Offe
 	}) {
 		return true
 	}
-	return len(named) > 0 && m.usesPorts(offer.GetHostname(), named)
+	return len(named) > 0 && (m.lacksGift(d.app, d.definition(), named) || m.usesPorts(offer.GetHostname(), named))
 }
 
 // usesPorts reports whether an instance on a host has one of the ports.

@@ -10,6 +10,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
@@ -61,6 +62,21 @@ func TestSecretOfService(t *testing.T) {
 	ofGroup := &mesos.FrameworkInfo{Labels: secrets.Scope{Group: "/shop"}.AddTo(nil)}
 	if _, err := Complete(task("ct:1:0:shop_web:"), ofGroup); err == nil || !strings.Contains(err.Error(), "only for the service /shop/web") {
 		t.Errorf("the framework of a group: got %v", err)
+	}
+}
+
+// Only Marathon can list a port outside the resources of a confined task. The framework of a group can't.
+func TestGivenPort(t *testing.T) {
+	task := confinedTask()
+	task.Container.Docker.PortMappings = []*mesos.ContainerInfo_DockerInfo_PortMapping{{HostPort: new(uint32(2222))}}
+	task.Labels = routing.WithHostPorts(task.Labels, []routing.HostPort{{Number: 2222, Protocol: "tcp"}})
+	if violations := Check(Request{Task: task}); violations != nil {
+		t.Errorf("the task of Marathon: got %v", violations)
+	}
+	owner := &mesos.FrameworkInfo{Labels: confinedTask().Labels}
+	task.Labels = routing.WithHostPorts(nil, []routing.HostPort{{Number: 2222, Protocol: "tcp"}})
+	if completed, err := Complete(task, owner); err == nil && Check(Request{Task: completed}) == nil {
+		t.Error("the task of a confined framework is admitted")
 	}
 }
 

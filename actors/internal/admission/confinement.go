@@ -111,7 +111,8 @@ func (c *checker) checkConfinement() {
 	}
 }
 
-// checkNetwork also refuses ports of the host that are not resources, because a port such as 443 speaks for the whole host.
+// checkNetwork also refuses ports of the host that are not resources, because a port such as 443 speaks for the whole host. Marathon lists
+// those that an admin has given to the task's group in a reserved label.
 func (c *checker) checkNetwork(container *mesos.ContainerInfo) {
 	switch mode, joined := container.Docker.GetNetwork(), container.NetworkInfos; {
 	case mode == mesos.ContainerInfo_DockerInfo_BRIDGE && len(joined) == 0:
@@ -121,7 +122,8 @@ func (c *checker) checkNetwork(container *mesos.ContainerInfo) {
 	}
 	for i, mapping := range container.Docker.PortMappings {
 		port := uint64(mapping.GetHostPort())
-		if !resources.New(c.Task.Resources...).Ports().Contains(resources.NewRanges(resources.Range{Begin: port, End: port})) {
+		_, isGiven := routing.FindHostPort(c.Task.Labels, mapping.GetHostPort(), mapping.GetProtocol())
+		if !isGiven && !resources.New(c.Task.Resources...).Ports().Contains(resources.NewRanges(resources.Range{Begin: port, End: port})) {
 			c.report(fmt.Sprintf("/container/docker/portMappings(%d)/hostPort", i), fmt.Errorf("a confined task can publish only the ports in its resources, and not %d", port))
 		}
 	}
@@ -150,8 +152,11 @@ func (c *checker) checkParameters(list []*mesos.Parameter) {
 // checkSource allows a name in the sandbox as a host path. A longer path could contain a link that an earlier task has left in a
 // persistent volume.
 func (c *checker) checkSource(at string, volume *mesos.Volume) {
-	if source := volume.GetHostPath(); source == ".." || strings.Contains(source, "/") {
+	switch source := volume.GetHostPath(); {
+	case strings.HasPrefix(source, "/"), strings.HasPrefix(source+"/", "../"):
 		c.report(at+"/hostPath", errors.New("a confined task can't mount a path of the host; use a named volume or a configuration file"))
+	case strings.Contains(source, "/"):
+		c.report(at+"/hostPath", errors.New("a confined task can't mount a part of a volume, such as a folder inside another mounted one; mount all of it"))
 	}
 	if volume.GetImage() != nil {
 		c.report(at+"/image", images.CheckMount(volume.Image.GetDocker().GetName(), volume.GetMode().String()))

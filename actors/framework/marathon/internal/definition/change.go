@@ -37,14 +37,7 @@ func (c Change) Unchanged() bool {
 
 // OnlyScales is like the function onlyScales, for a definition whose service ports and confinement are still open.
 func (c Change) OnlyScales() bool {
-	if c.Before == nil {
-		return false
-	}
-	after := withServicePorts(c.After, c.Before)
-	if after.Confined == nil {
-		after.Confined = c.Before.Confined
-	}
-	return OnlyScales(c.Before, after)
+	return c.Before != nil && OnlyScales(c.Before, withKeptValues(c.After, c.Before))
 }
 
 // RestoresSizeOf reports whether the change only undoes the scaling since an earlier definition, which can be nil.

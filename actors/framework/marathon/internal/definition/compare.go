@@ -65,6 +65,7 @@ func clearPolicies(a *pb.App) *pb.App {
 // policyLabels don't affect instances that have started. Changing them replaces no tasks.
 var policyLabels = []string{
 	pb.RestartLabel, pb.StartAfterLabel, pb.RetriesLabel, pb.OptionalLabel, pb.PullPolicyLabel, pb.PublishedPortsLabel, pb.ProfilesLabel, pb.EntrypointArgsLabel,
+	pb.NetworksLabel,
 	local.CheckStartIntervalLabel,
 }
 
@@ -84,10 +85,17 @@ func OnlyScales(before, after *pb.App) bool {
 	return proto.Equal(before, after)
 }
 
-// equalDefinitions reports whether the requested definition equals the existing one. Service ports that are not
-// specified keep their values.
+// equalDefinitions reports whether the requested definition equals the existing one.
 func equalDefinitions(before, after *pb.App) bool {
-	return SameConfiguration(before, withServicePorts(after, before))
+	return SameConfiguration(before, withKeptValues(after, before))
+}
+
+// withKeptValues returns a copy of a definition in which unspecified service ports and confinement have their earlier values.
+func withKeptValues(after, before *pb.App) *pb.App {
+	if after = withServicePorts(after, before); after.Confined == nil {
+		after.Confined = before.Confined
+	}
+	return after
 }
 
 // withServicePorts returns a copy of a definition in which unspecified service ports have their earlier values.

@@ -196,7 +196,7 @@ func (g *Ingress) startSteps(s *framework.Session, apps Apps) {
 				continue
 			}
 			first, request = c, &pb.TendCertificate{Name: &pb.CertificateName{Domain: name, Secret: c.secret}, Step: step, Replaces: c.stored.GetCertificate()}
-			request.Confined, request.Thumbprint = apps.Definition(d.owner()).GetConfined(), g.thumbprint
+			request.Confined, request.Thumbprint = apps.IsRestricted(d.owner()), g.thumbprint
 		}
 		if first == nil {
 			return

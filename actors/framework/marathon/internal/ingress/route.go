@@ -36,6 +36,8 @@ type Apps interface {
 	Pending(id string) func(Domain) bool
 	// Serve completes the domains of an app with its instances, and with the protection that labels for HAProxy require.
 	Serve(id string, targets []*Target)
+	// IsRestricted reports whether a deployer may have chosen the domains of an app.
+	IsRestricted(id string) bool
 	// Runs reports whether a task is running.
 	Runs(task string) bool
 	// Removing reports whether a deleted app of a group still has a running instance.

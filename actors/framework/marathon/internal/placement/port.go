@@ -86,12 +86,11 @@ func splitAttributes(offer *mesos.Offer) (own []*mesos.Attribute, nameable *meso
 	return all, nil
 }
 
-// NamedPorts returns the ports of a definition that are named ports on the agent of an offer. Confined apps get none,
-// because ports such as 443 speak for the whole host.
+// NamedPorts returns the ports of a definition that are named ports on the agent of an offer.
 func NamedPorts(definition *pb.App, offer *mesos.Offer) (named []int32) {
 	for _, mapping := range definition.GetContainer().GetPortMappings() {
 		number := mapping.GetHostPort()
-		if number == 0 || definition.GetConfined() {
+		if number == 0 {
 			continue
 		}
 		if _, nameable := splitAttributes(offer); slices.ContainsFunc(nameable.GetRange(), func(r *mesos.Value_Range) bool {

@@ -23,9 +23,6 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 	if err := p.requireGPUs(agents.GPUs); err != nil {
 		return Refusal{err}
 	}
-	if err := p.adaptConfined(agents.Ports); err != nil {
-		return Refusal{err}
-	}
 	if err := p.checkReplicas(agents.Hosts); err != nil {
 		return Refusal{err}
 	}

@@ -25,7 +25,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -35,8 +34,8 @@ import (
 //	link NAME              creates a link to the path in the input
 //	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [stored] [import] [confined] [hosts=N] [build]
 //	                       converts the input as compose.yaml, checks the result by Marathon's rules, and prints the notes
-//	                       and the apps. With former, the apps exist as in the file former.json. With confined, they are
-//	                       adapted to agents with the ports from 31000 to 32000. With stored, the cluster has the apps in
+//	                       and the apps. With former, the apps exist as in the file former.json. With confined, the
+//	                       user is a deployer. With stored, the cluster has the apps in
 //	                       stored.json, by ID. With import, the notes are those of `troupe import compose`. With hosts, the
 //	                       replicas must fit on so many hosts. With existing, the cluster is as in existing.json. With ports, its hosts have
 //	                       the services in ports.json. With deploy, the apps are written to stored.json. content is --content.
@@ -126,9 +125,6 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	if cluster := (withPorts{}); d.HasArg("ports") {
 		readJSON("ports.json", &cluster.ports)
 		err = errors.Join(err, p.checkServicePorts(t.Context(), cluster))
-	}
-	for i := 0; existing.Confined && i < len(p.Apps); i++ {
-		err = errors.Join(err, p.confine(p.Apps[i], resources.Ranges{{Begin: 31000, End: 32000}}))
 	}
 	if hosts := 0; d.MaybeScanArgs(t, "hosts", &hosts) {
 		err = errors.Join(err, p.checkReplicas(hosts))

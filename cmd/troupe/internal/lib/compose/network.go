@@ -53,6 +53,7 @@ func (s *composeService) setNetwork() {
 		if labels := s.networkLabels(); len(labels) > 0 {
 			s.network["labels"] = labels
 		}
+		s.labelNamedNetworks()
 	case "none": // No other app is in this group.
 		s.network["labels"] = object{"groups": s.idOf(s.Name) + "/none", "internal": "true"}
 	case "host":
@@ -86,7 +87,7 @@ func (s *composeService) networkLabels() object {
 	if aliases = distinct(aliases); len(aliases) > 0 {
 		labels["aliases"] = strings.Join(aliases, ",")
 	}
-	if groups := s.groups(aliases); !slices.Equal(groups, []string{s.Group}) {
+	if groups := s.groups(); !slices.Equal(groups, []string{s.Group}) {
 		labels["groups"] = strings.Join(groups, ",")
 	}
 	if internal {
@@ -186,16 +187,18 @@ func (p *Project) DescribeSharedNames(id string) string {
 	return ""
 }
 
-// checkOtherProjects warns of names that a service shares with an app of another project in one of its networks.
+// checkOtherProjects warns of names that a service shares with an app of another project in a network with further projects. The clients
+// in each of the two projects reach their own service.
 func (p *Project) checkOtherProjects() {
 	for _, one := range p.Apps {
-		groups := networkGroups(one.Fields, p.Group)
 		for _, id := range sortedKeys(p.existing.Apps) {
-			others := networkGroups(p.existing.Apps[id], appid.Parent(id))
-			at := slices.IndexFunc(others, func(group string) bool { return slices.Contains(groups, group) })
-			if at >= 0 && appid.Parent(id) != p.Group && sharedNames(one.Fields, p.existing.Apps[id]) != "" {
-				p.Warnings = append(p.Warnings, fmt.Sprintf("%s and %s share the name %s in the network %s, where it reaches only one of them; let clients use an alias",
-					one.ID, id, sharedNames(one.Fields, p.existing.Apps[id]), others[at]))
+			other, project := p.existing.Apps[id], appid.Parent(id)
+			for _, group := range networkGroups(one.Fields, p.Group) {
+				isAmbiguous := project != p.Group && sharedNames(one.Fields, other) != "" && slices.Contains(networkGroups(other, project), group)
+				if isAmbiguous && len(without(p.projectsIn(group), []string{project})) > 0 {
+					p.warnOnce(fmt.Sprintf("%s and %s share the name %s in the network %s, where other projects reach only one of them; let these use an alias",
+						one.ID, id, sharedNames(one.Fields, other), group))
+				}
 			}
 		}
 	}
@@ -219,29 +222,30 @@ func sharedNames(one, other object) string {
 	return text.Printable(strings.Join(distinct(shared), " and "))
 }
 
-// groupOf returns the group for a network. An external one, and one that has its own name, is outside the project; see also othernetworks.go.
-func (p *Project) groupOf(name string) string {
-	switch network := p.model.Networks[name]; {
-	case bool(network.External), p.isShared(name):
-		return "/" + ValidName(cmp.Or(network.Name, name))
-	case name == "default" && !p.hasOwnNetworks():
+// groupOf returns the group for a network. An external one is outside the project; see also othernetworks.go.
+func (p *Project) groupOf(key string) string {
+	switch {
+	case p.isOutside(key):
+		return "/" + p.givenName(key)
+	case key == "default" && !p.hasOwnNetworks():
 		return p.Group
 	}
-	return appid.Under(p.Group, ValidName(name))
+	return appid.Under(p.Group, ValidName(key))
 }
 
-// isShared reports whether a network of the project has its own name, by which other projects can join it. The networks of
-// deployers stay in their group, because they may have no rights outside of it.
-func (p *Project) isShared(name string) bool {
-	own := p.model.Networks[name].Name
-	if own == p.model.Name+"_"+name || ValidName(own) == "" {
-		return false
+// givenName returns the name by which other projects know a network; empty if Compose has generated it.
+func (p *Project) givenName(key string) string {
+	network := p.model.Networks[key]
+	if !bool(network.External) && network.Name == p.model.Name+"_"+key {
+		return ""
 	}
-	if p.existing.Confined {
-		p.note(p.place("networks."+name+".name"), "network %s belongs to %s, whatever its name; to share it with other projects, declare it as external", name, p.Group)
-		return false
-	}
-	return true
+	return ValidName(cmp.Or(network.Name, key))
+}
+
+// isOutside reports whether a network doesn't belong to the project. Versions before 0.5.0 have treated a named network as an external one,
+// and a project stays in it.
+func (p *Project) isOutside(key string) bool {
+	return bool(p.model.Networks[key].External) || p.givenName(key) != "" && p.isDeployedIn("/"+p.givenName(key))
 }
 
 // hasOwnNetworks reports whether the project separates its services. The default network must then be a subgroup too,

@@ -9,12 +9,13 @@ import (
 
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // Docker names the network KEY of a project PROJECT_KEY, and other projects join it by that name. Here, they join the group that the
 // owner already has. The owner doesn't move to the group /PROJECT-KEY, even if its file spells out the name, as the output of
-// `docker compose config` does: that would restart it, and connect the copies of one file in different groups.
+// `docker compose config` does: that would restart it, and connect the copies of one file in different groups. Likewise, a network with any
+// other `name` stays in the group of its project, whose services record that name in a label.
 
 // otherNetwork is a network of another project.
 type otherNetwork struct {
@@ -34,25 +35,128 @@ func (p *Project) joinOtherProjects() {
 		if len(p.membersOf(key)) == 0 {
 			continue
 		}
-		if !bool(network.External) && !p.isShared(key) {
-			p.checkGuests(key)
-			continue
-		}
-		place, group := p.place("networks."+key), p.groupOf(key)
 		other, isJoined := p.findNetwork(cmp.Or(network.Name, key))
-		isConfined := p.existing.Confined || slices.ContainsFunc(other.members, func(id string) bool { return p.existing.Apps[id]["confined"] == true })
 		switch {
-		case other.group == "":
-			if bool(network.External) && !p.isInUse(group) {
-				p.note(place, "no other project is in the external network %s; if one should be, check the name, or apply that project and then this one", cmp.Or(network.Name, key))
-			}
-		case !isJoined && p.isInUse(group) && (isConfined || !bool(network.External)):
-			// A deployer must not enter a network by choosing a name, and may lack the rights for the other group.
-			p.note(place, "network %s is %s, not the network of %s; to connect the projects, declare it as external in both", key, group, other.project)
-		default:
+		case p.isOutside(key):
+			p.joinOutsideNetwork(key, other, isJoined)
+		case isJoined && p.givenName(key) != "": // Versions before 0.5.0 didn't require external.
 			p.joined[key] = other
+		default:
+			p.checkGuests(key)
+			p.noteNamesakes(key)
 		}
 	}
+}
+
+// joinOutsideNetwork chooses between the group with a network's name and the network of its owner. other is the result of findNetwork.
+func (p *Project) joinOutsideNetwork(key string, other otherNetwork, isJoined bool) {
+	network, place, group := p.model.Networks[key], p.place("networks."+key), p.groupOf(key)
+	isExternal, hasOthers := bool(network.External), len(p.projectsIn(group)) > 0
+	isNamed := other.group == "" && isExternal
+	if isNamed {
+		other, isJoined = p.findNamedNetwork(key, hasOthers)
+	}
+	// A deployer must not enter a network by choosing a name, and may lack the rights for the other group.
+	mayBeDeployers := (hasOthers || isNamed) && slices.ContainsFunc(other.members, func(id string) bool { return p.existing.Apps[id]["confined"] == true })
+	switch {
+	case other.group == "":
+		if isExternal && !p.isInUse(group) && len(p.ownersOf(key)) == 0 {
+			p.note(place, "no other project is in the external network %s; if one should be, check the name, or apply that project and then this one", cmp.Or(network.Name, key))
+		}
+	case !isJoined && p.isInUse(group) && (mayBeDeployers || p.existing.Confined || !isExternal):
+		p.note(place, "network %s is %s, not the network of %s; to connect the projects, declare it as external in both", key, group, other.project)
+	default:
+		if p.joined[key] = other; isNamed && !isJoined {
+			p.note(place, "the external network %s is that of the project %s", cmp.Or(network.Name, key), other.project)
+		}
+	}
+}
+
+// labelNamedNetworks records the groups of the project's own networks with a name.
+func (s *composeService) labelNamedNetworks() {
+	var entries []string
+	for _, key := range sortedKeys(s.Networks) {
+		if _, joins := s.joined[key]; s.givenName(key) != "" && !joins && !s.isOutside(key) {
+			entries = append(entries, s.givenName(key)+"="+s.groupOf(key))
+		}
+	}
+	if entries != nil {
+		s.setLabel(marathon.NetworksLabel, strings.Join(entries, ","))
+	}
+}
+
+// ownersOf returns the networks of other projects that have the name of a network in the file.
+func (p *Project) ownersOf(key string) (owners []otherNetwork) {
+	for _, id := range sortedKeys(p.existing.Apps) {
+		label, _ := field(p.existing.Apps[id], "labels", marathon.NetworksLabel).(string)
+		for _, entry := range text.SplitList(label) {
+			name, group, _ := strings.Cut(entry, "=")
+			project := appid.Parent(id)
+			if name != p.givenName(key) || project == p.Group || !isNetworkOf(project, group) {
+				continue
+			}
+			at := slices.IndexFunc(owners, func(owner otherNetwork) bool { return owner.project == project })
+			if at < 0 {
+				at, owners = len(owners), append(owners, otherNetwork{project: project, group: group})
+			}
+			owners[at].members = append(owners[at].members, id)
+		}
+	}
+	return owners
+}
+
+func isNetworkOf(project, group string) bool { return group == project || path.Dir(group) == project }
+
+// findNamedNetwork is like findNetwork, for a network that its project has named. Projects in the same parent group take precedence. If
+// the name isShared by other projects without an owner, nobody can attract the project by choosing that name.
+func (p *Project) findNamedNetwork(key string, isShared bool) (found otherNetwork, isJoined bool) {
+	owners := p.ownersOf(key)
+	for _, owner := range owners {
+		if p.isDeployedIn(owner.group) || p.isDeployedIn(owner.project) {
+			return owner, true
+		}
+	}
+	siblings := slices.DeleteFunc(slices.Clone(owners), func(owner otherNetwork) bool { return appid.Parent(owner.project) != appid.Parent(p.Group) })
+	if len(siblings) > 0 {
+		owners = siblings
+	}
+	switch {
+	case len(owners) == 0, isShared:
+	case len(owners) == 1:
+		found = owners[0]
+	default:
+		p.reject(p.place("networks."+key), "the projects %s and %s both have a network %s; give one another name, for example with a variable",
+			owners[0].project, owners[1].project, p.givenName(key))
+	}
+	return found, false
+}
+
+// noteNamesakes reports a new network whose name other projects have, because Docker would connect them.
+func (p *Project) noteNamesakes(key string) {
+	if p.givenName(key) == "" || p.isDeployedIn(p.groupOf(key)) {
+		return
+	}
+	others := p.projectsIn("/" + p.givenName(key))
+	for _, owner := range p.ownersOf(key) {
+		others = append(others, owner.project)
+	}
+	if other, _ := p.findNetwork(p.model.Networks[key].Name); other.group != "" {
+		others = append(others, other.project)
+	}
+	if len(others) > 0 {
+		p.note(p.place("networks."+key), "network %s is separate from the one of %s with the same name; to join that, declare it as external",
+			p.model.Networks[key].Name, others[0])
+	}
+}
+
+// projectsIn returns the other groups that have an app in a network group.
+func (p *Project) projectsIn(group string) (projects []string) {
+	for _, id := range sortedKeys(p.existing.Apps) {
+		if project := appid.Parent(id); project != p.Group && slices.Contains(networkGroups(p.existing.Apps[id], project), group) {
+			projects = append(projects, project)
+		}
+	}
+	return projects
 }
 
 // findNetwork returns the network that Docker would give this name, among the projects in the same parent group; the zero value if there
@@ -83,13 +187,12 @@ func (p *Project) findNetwork(name string) (found otherNetwork, isJoined bool) {
 	return found, isJoined
 }
 
-// groups returns the groups for the networks of a service with these aliases. Those of other projects come last, so that a name in
-// both projects means the service of this one.
-func (s *composeService) groups(aliases []string) []string {
+// groups returns the groups for the networks of a service. Those of other projects come last.
+func (s *composeService) groups() []string {
 	var own, others []string
 	for _, key := range sortedKeys(s.Networks) {
 		other, joins := s.joined[key]
-		if joins = joins && s.checkTakenNames(key, aliases); joins {
+		if joins {
 			others = append(others, other.group)
 		}
 		// Apps that were applied before the owner, or by earlier versions, have met in the group with the network's name.
@@ -98,33 +201,6 @@ func (s *composeService) groups(aliases []string) []string {
 		}
 	}
 	return append(own, without(others, own)...)
-}
-
-// checkTakenNames reports whether a service can join the network of another project without receiving that project's own connections.
-func (s *composeService) checkTakenNames(key string, aliases []string) bool {
-	other, deployed := s.joined[key], networkGroups(s.stored(s.Name), s.Group)
-	if isScheduled(s.ServiceConfig) || slices.Contains(deployed, other.group) {
-		return true
-	}
-	var reached []string
-	for _, id := range other.members {
-		reached = append(reached, networkGroups(s.existing.Apps[id], other.project)...)
-	}
-	names := routing.Names(s.idOf(s.Name), strings.Join(aliases, ","))
-	for _, id := range s.servicesIn(reached...) {
-		for _, name := range append(networkLabel(s.existing.Apps[id], routing.AliasesLabel), path.Base(id)) {
-			if appid.Parent(id) != other.project || !slices.Contains(names, name) {
-				continue
-			}
-			report := s.without
-			if slices.Contains(deployed, s.groupOf(key)) { // The file has been accepted before, and its scripts must keep working.
-				report = s.remark
-			}
-			report("networks", "it can't join the network %s, where clients of %s could reach it by the name %s; rename one of them", key, id, name)
-			return false
-		}
-	}
-	return true
 }
 
 // checkGuests warns if a network of the project gets a new group, while services of other projects expect it in another one.
