@@ -6,16 +6,24 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/peers"
 	"github.com/troupe-project/troupe/messages/typed"
 )
+
+// ExecutorPID returns the address of the custom executor that runs a task, for Send and Watch. It is in each update from the executor, and
+// in the master's reports of a running task. For other updates, the result is zero.
+func ExecutorPID(status *mesos.TaskStatus) actors.PID {
+	pid, _ := actors.ParsePID(peers.ExecutorOf(status).GetValue()) // An invalid text results in zero.
+	return pid
+}
 
 // ExecutorMessaging receives the messages that executors send with SendToScheduler.
 type ExecutorMessaging interface {
 	FromExecutor(s *Session, agent *mesos.AgentID, executor *mesos.ExecutorID, msg actors.Message)
 }
 
-// SendToExecutor sends a small message to the executor's method FromScheduler. Delivery is not guaranteed. A message
-// that can't be encoded is logged and not sent.
+// SendToExecutor sends a small message through the master to the executor's method FromScheduler, for a scheduler that can't reach
+// ExecutorPID. Delivery is not guaranteed. A message that can't be encoded is logged and not sent.
 func (s *Session) SendToExecutor(agent *mesos.AgentID, executor *mesos.ExecutorID, msg actors.Message) {
 	data, err := typed.Pack(msg)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 // and protoactor's Process so that actors can send messages to it.
 type adapter struct {
 	endpoint
-	impl actors.Adapter
-	done chan struct{} // closed after the adapter is closed and Receive has returned
+	impl  actors.Adapter
+	done  chan struct{} // closed after the adapter is closed and Receive has returned
+	inbox inbox
 
 	// These fields are protected by the endpoint's lock.
 	incoming []any
@@ -149,6 +150,7 @@ func (a *adapter) run() {
 		a.mu.Lock()
 		batch := a.incoming
 		a.incoming = nil
+		a.inbox.clear()
 		closed := a.closed
 		if len(batch) == 0 || closed {
 			a.running = false

@@ -29,6 +29,7 @@ type mailbox struct {
 	started bool
 	held    bool // until the former actor with this name has ended
 	waits   waits
+	inbox   inbox
 	user    queue // its first fields are used by senders
 
 	shell      *shell
@@ -193,6 +194,7 @@ func (m *mailbox) rest() bool {
 	blocked := m.suspended && !m.shell.ended.Load()
 	if !blocked && m.user.empty() {
 		m.waits.next(time.Since(m.shell.node.start), len(m.user.incoming))
+		m.inbox.clear()
 		if m.user.take(); !m.user.empty() {
 			return false
 		}

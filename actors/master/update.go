@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/peers"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -249,6 +250,9 @@ func copyTaskCondition(status *mesos.TaskStatus, t *mesos.Task) {
 	status.Healthy, status.CheckStatus = t.Statuses[n-1].Healthy, t.Statuses[n-1].CheckStatus
 	for i := n - 1; i >= 0 && status.ContainerStatus == nil; i-- {
 		status.ContainerStatus = t.Statuses[i].ContainerStatus
+	}
+	if executor := peers.ExecutorOf(t.Statuses[n-1]); executor != nil { // A restarted scheduler needs the address again.
+		peers.AddExecutor(status, executor.GetValue())
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/peers"
 )
 
 // dialer opens connections for one side of a link. It is used after the first message to an address without an
@@ -16,6 +17,7 @@ type dialer struct {
 	failures int
 	retry    int64 // earliest time of the next attempt
 	waiting  []dialed
+	bytes    int // of the waiting messages
 }
 
 // dialed is an item that waits for a connection.
@@ -32,7 +34,11 @@ const (
 
 func (l *link) dial(side int, what dialed) {
 	d := &l.dialers[side]
-	d.used = true
+	if d.bytes+what.size > peers.MaxQueue {
+		l.nodes[side].deadLetters++
+		return
+	}
+	d.used, d.bytes = true, d.bytes+what.size
 	d.waiting = append(d.waiting, what)
 	if d.trying {
 		return
@@ -52,12 +58,16 @@ func (l *link) answer(side int, life uint64) {
 	}
 	silent := l.blocked[0] || l.blocked[1] || !peer.powered || peer.frozen
 	switch {
+	case l.isMesh() && len(l.dialers[side].waiting) == 0: // The other side has connected.
+		l.dialers[side].trying = false
 	case n.frozen: // handles the answer when it thaws
 		l.world.events.doAt(l.world.now+int64(time.Second), func() { l.answer(side, life) })
 	case silent:
 		l.world.events.doAt(l.world.now+int64(greeting), func() { l.giveUp(side, life, "no answer") })
 	case !peer.running:
 		l.giveUp(side, life, "connection refused")
+	case l.refusal() != "":
+		l.giveUp(side, life, l.refusal())
 	default:
 		l.connect(side)
 	}
@@ -81,7 +91,7 @@ func (l *link) giveUp(side int, life uint64, reason string) {
 
 func (d *dialer) takeWaiting() []dialed {
 	waiting := d.waiting
-	d.waiting = nil
+	d.waiting, d.bytes = nil, 0
 	return waiting
 }
 
@@ -94,6 +104,9 @@ func (n *Node) Obey(epoch uint64) {
 	}
 	n.obeyed = epoch
 	for _, l := range n.links {
+		if l.isMesh() {
+			continue
+		}
 		d := &l.dialers[l.sideOf(n)]
 		waiting := len(d.waiting)
 		d.waiting = slices.DeleteFunc(d.waiting, func(what dialed) bool { return what.kind == letterItem })
@@ -117,7 +130,12 @@ func (l *link) connect(side int) {
 	d := &l.dialers[side]
 	d.trying, d.failures, d.retry = false, 0, 0
 	for _, what := range d.takeWaiting() {
-		l.forward(fresh[side], what.incarnation, what.item)
+		l.forward(fresh[side], what.incarnation, what.item, true)
+	}
+	if l.isMesh() {
+		for _, what := range l.dialers[1-side].takeWaiting() {
+			l.forward(fresh[1-side], what.incarnation, what.item, true)
+		}
 	}
 }
 
@@ -212,12 +230,19 @@ type Link struct {
 	from int // index of the first named node
 }
 
-// Links returns the links that the node has used, in the order of their first use. The node itself is always the first
-// named node.
+// Links returns the links that the node has used, in the order of their first use, and then those from its executors to other
+// machines. The node or its executor is always the first named node.
 func (n *Node) Links() []Link {
 	links := make([]Link, 0, len(n.links))
 	for _, l := range n.links {
 		links = append(links, Link{l, l.sideOf(n)})
+	}
+	for _, process := range n.processes {
+		for _, l := range process.links {
+			if side := l.sideOf(process); l.isMesh() && l.nodes[1-side].membership.Host != n {
+				links = append(links, Link{l, side})
+			}
+		}
 	}
 	return links
 }

@@ -20,8 +20,13 @@ func (n *Node) begin() {
 // The node then stays down.
 func (n *Node) Crash() { n.crash(true, (*link).processDied) }
 
-// PowerOff crashes the entire machine. Other nodes are not notified, and detect this within fifteen seconds.
-func (n *Node) PowerOff() { n.crash(false, (*link).machineDied) }
+// PowerOff crashes the entire machine, with its executors. Other nodes are not notified, and detect this within fifteen seconds.
+func (n *Node) PowerOff() {
+	n.crash(false, (*link).machineDied)
+	for _, process := range n.processes {
+		process.PowerOff()
+	}
+}
 
 func (n *Node) crash(powered bool, disconnect func(*link, *Node)) {
 	n.world.betweenTurns(func() {

@@ -50,11 +50,12 @@ type end struct {
 	peer    *end
 	open    bool // as known to this side
 	last    int64
-	cut     int64  // later arrivals are lost; 0 if there is no limit
-	stalled []item // items that wait because the link is blocked or the node is frozen
-	deaf    uint64 // counts how often the other side stopped responding
-	watches []item // watches of local actors on remote ones
-	held    []item // watches of remote actors on local ones
+	cut     int64   // later arrivals are lost; 0 if there is no limit
+	stalled []item  // items that wait because the link is blocked or the node is frozen
+	deaf    uint64  // counts how often the other side stopped responding
+	watches []item  // watches of local actors on remote ones
+	held    []item  // watches of remote actors on local ones
+	backlog backlog // only between the nodes of a framework
 }
 
 // item is data sent over a connection.
@@ -66,6 +67,7 @@ type item struct {
 	watched actors.PID // address used in the request
 	stray   bool       // arrives even after the connection has ended
 	reason  string
+	size    int // of a message between the nodes of a framework
 }
 
 type itemKind uint8
@@ -115,31 +117,48 @@ func (n *Node) transmit(to actors.PID, it item) {
 		}
 		l = n.linkTo(peer)
 	}
-	if it.kind == letterItem && n.world.options.Encode {
+	switch {
+	case it.kind != letterItem:
+	case l.isMesh():
+		if !it.prepare() {
+			n.deadLetters++
+			return
+		}
+	case n.world.options.Encode:
 		it.msg = recode(it.msg)
 	}
 	side := l.sideOf(n)
 	e := l.ends[side]
 	if e == nil || !e.open {
-		if to.Incarnation == 0 || l.dialers[side].used {
+		if to.Incarnation == 0 || l.dialers[side].used || l.isMesh() {
 			l.dial(side, dialed{item: it, incarnation: to.Incarnation})
 			return
 		}
 		n.undeliverable(it, false, "not connected")
 		return
 	}
-	l.forward(e, to.Incarnation, it)
+	l.forward(e, to.Incarnation, it, l.dialers[side].used && !l.isMesh())
 }
 
-// forward sends an item over an open connection, unless it is meant for another life of the other node.
-func (l *link) forward(e *end, incarnation uint64, it item) {
+// forward sends an item over an open connection, unless it is meant for another life of the other node. isLatest means
+// that the connected life is known to have replaced all others.
+func (l *link) forward(e *end, incarnation uint64, it item, isLatest bool) {
 	if incarnation != 0 && incarnation != e.peer.life {
-		e.node().undeliverable(it, l.dialers[e.side].used, "the node has been restarted")
+		e.node().undeliverable(it, isLatest, "the node has been restarted")
 		return
 	}
 	switch it.kind {
 	case letterItem:
-		e.sendLetter(it)
+		switch {
+		case !l.isMesh():
+			e.sendLetter(it)
+		case e.overflows(it.size):
+			e.node().deadLetters++
+			e.breakOff("queue is full because the peer is too slow")
+		default:
+			e.sendLetter(it)
+			e.noteSent(it.size)
+		}
 		return
 	case watchItem:
 		e.watches = append(without(e.watches, it), it)

@@ -35,6 +35,9 @@ type Node struct {
 	links    []*link  // in the order of their first use
 	counters map[string]int64
 
+	membership *Membership // nil unless this is a node of a framework
+	processes  []*Node     // the nodes of the executors on this machine
+
 	mayPanic    []actors.Kind
 	deadLetters int64
 }

@@ -97,7 +97,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 				}
 				return
 			}
-			if who.IsUnnamed() && !rule.Executors {
+			if who.IsUnnamed() && !rule.admitsExecutor(who) {
 				refuse(w, http.StatusForbidden) // executors can't use this endpoint
 				return
 			}

@@ -54,13 +54,27 @@ const (
 	claimFramework = "fid"
 	claimExecutor  = "eid"
 	claimContainer = "cid"
+	claimRealm     = "realm"
 )
 
 // ForExecutor creates the token with which one run of an executor authenticates to its agent.
 func (t *Tokens) ForExecutor(framework, executor, container string) (string, error) {
-	return jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
-		claimFramework: framework, claimExecutor: executor, claimContainer: container,
-	}).SignedString(t.key())
+	return t.sign(jwt.MapClaims{claimFramework: framework, claimExecutor: executor, claimContainer: container})
+}
+
+// ForExecutorAPI is like ForExecutor, but the token is valid only in the realm Executor. It can't launch nested containers.
+func (t *Tokens) ForExecutorAPI(framework, executor, container string) (string, error) {
+	return t.sign(jwt.MapClaims{claimFramework: framework, claimExecutor: executor, claimContainer: container, claimRealm: Executor})
+}
+
+func (t *Tokens) sign(claims jwt.MapClaims) (string, error) {
+	return jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString(t.key())
+}
+
+// admitsExecutor reports whether an endpoint with this rule accepts the token of an executor.
+func (r Rule) admitsExecutor(who Principal) bool {
+	realm, isLimited := who.Claims[claimRealm]
+	return r.Executors && (!isLimited || Realm(realm) == r.Realm)
 }
 
 // Authenticate implements Authenticator. A token with a subject ("sub") authenticates this principal. Tokens without a

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/internal/stream"
+	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
@@ -55,7 +56,7 @@ type AgentConfig struct {
 	// SecretTimes returns the latest received change of each secret, for a master that sends TokenDigest; optional.
 	SecretTimes func() map[string]int64
 	TokenDigest []byte
-	// Masters returns a client of the leading master and the agent's token, for the logins of registries; optional.
+	// Masters returns a client of the leading master and the agent's token, for the logins of registries and the keys of frameworks.
 	Masters func() (client rest.Client, token string)
 	// StartSnapshotJob claims a job from the leading master, and starts it; optional.
 	StartSnapshotJob func(ctx context.Context, id string) error
@@ -112,6 +113,7 @@ type Agent struct {
 	usage     *usage.History
 	host      usage.Host
 	archives  *volumearchive.Server
+	nodeKeys  nodeKeys
 }
 
 // NewAgent creates the handler. Most endpoints are unavailable until View has been opened as an adapter and has
@@ -166,13 +168,17 @@ func (a *Agent) RecentTasks(ended time.Time) (list []view.TaskRun, known bool) {
 // missing.
 func (a *Agent) ExecutorContainer(framework, executor string) (container *mesos.ContainerID, recovered bool) {
 	recovered = a.recovered()
+	return a.activeExecutor(framework, executor).GetContainerId(), recovered
+}
+
+func (a *Agent) activeExecutor(framework, executor string) *local.LocalExecutorChanged {
 	active, _ := a.view.Executors(nil)
 	for _, one := range active {
 		if info := one.Executor; info.GetFrameworkId().GetValue() == framework && info.GetExecutorId().GetValue() == executor {
-			return one.ContainerId, recovered
+			return one
 		}
 	}
-	return nil, recovered
+	return nil
 }
 
 // Master returns the host:port of the leading master, or "" without one.
@@ -276,7 +282,9 @@ func (a *Agent) endpoints() endpoints {
 	inside := access.Within(rights.LaunchNestedSession, rights.LaunchSessionUnder).In(access.ReadWrite).ByGroup()
 	all.apart = append(all.apart, endpoint{
 		"/api/v1/executor", access.Rule{Realm: access.Executor, Executors: true}, "The v1 executor API: SUBSCRIBE opens a stream of events, other calls report.",
-		a.executors.ServeHTTP})
+		a.executors.ServeHTTP}, endpoint{
+		nodekey.Path, access.Rule{Realm: access.Executor, Executors: true},
+		"POST returns the proof for a connection to a node of a framework, to the executor or task in framework_id=ID&executor_id=ID.", a.nodeProof})
 	all.own = append(all.own, []endpoint{
 		// Each call has its own rule.
 		{"/api/v1", access.Rule{Realm: access.ReadWrite, Executors: true, Forwards: true}.ByGroup(), "The v1 operator API: one call in a POST, in JSON or protobuf.", a.reads.ServeHTTP},

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -37,6 +38,8 @@ func (m *Master) endpoints() endpoints {
 			m.joinNetwork},
 		{"/instances", access.Rule{Realm: access.Scheduler, Identify: true, Within: []rights.Action{rights.RegisterFramework}}.ByGroup(),
 			"POST lets instances of a framework elect a leader and store data: stand, read or change. versions lists those of the nodes.", m.instances.ServeCall},
+		{nodekey.Path, access.Rule{Realm: access.Scheduler, Identify: true, Within: []rights.Action{rights.RegisterFramework}}.ByGroup(),
+			"POST returns the proof for a connection between a scheduler and another node of its framework.", m.withSecrets(m.secrets.ServeProof)},
 	}...)
 	all.own = append(all.own, m.secretEndpoints()...)
 	all.own = append(all.own, m.alertEndpoints()...)

@@ -31,6 +31,10 @@ type TaskRequest struct {
 	// TaskID is empty for the container of a custom executor.
 	TaskID     string `json:"task_id,omitempty"`
 	ExecutorID string `json:"executor_id"`
+	// NodesOf replaces Name to request the key for the nodes of the framework with this ID. AsClient means that the task only
+	// connects to them.
+	NodesOf  string `json:"nodes_of,omitempty"`
+	AsClient bool   `json:"as_client,omitempty"`
 }
 
 // Client is the access of agents and services to the store of the leading master. Its errors are of the type *Error.

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -111,6 +112,16 @@ func (s *Store) WrappedKey(ctx context.Context) (*local.WrappedDataKey, error) {
 			return nil, err
 		}
 		return &local.WrappedDataKey{Key: s.stored, Files: s.protection.Files()}, nil
+	})
+}
+
+// NodeKey returns the key for the nodes of a framework. It is derived from the data key, which is created if it is missing.
+func (s *Store) NodeKey(ctx context.Context, framework string) (nodekey.Key, error) {
+	return locked(ctx, s, func() (nodekey.Key, error) {
+		if err := s.provideKey(ctx); err != nil {
+			return nil, err
+		}
+		return derive(s.key[:], "troupe nodes of "+framework)[:], nil
 	})
 }
 

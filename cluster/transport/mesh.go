@@ -74,8 +74,9 @@ func meshCertificates() (*certificates, error) {
 		return &configs{
 			client: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
 			server: &tls.Config{
-				MinVersion: tls.VersionTLS13, NextProtos: []string{framedProtocol}, SessionTicketsDisabled: true, GetConfigForClient: awaitTurn,
-				Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}},
+				MinVersion: tls.VersionTLS13, NextProtos: []string{framedProtocol}, SessionTicketsDisabled: true,
+				GetConfigForClient: awaitTurn,
+				Certificates:       []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}},
 			},
 		}, err
 	})

@@ -51,7 +51,8 @@ func startMeshNode(t *testing.T, bind string, mesh *transport.Mesh) *meshNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &meshNode{Node: live.NewNode(live.Config{Address: wire.Address(), Log: zerolog.Nop()}), wire: wire, received: make(meshInbox, 10_000)}
+	runtime := live.NewNode(live.Config{Address: wire.Address(), Log: zerolog.Nop()})
+	n := &meshNode{Node: runtime, wire: wire, received: make(meshInbox, 10_000)}
 	if err := wire.Serve(n.System(), nil, n.Count); err != nil {
 		t.Fatal(err)
 	}

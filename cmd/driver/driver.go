@@ -47,6 +47,7 @@ func (f *Failure) Error() string { return f.Reason }
 // first, the framework is not torn down: its tasks keep running for its failover_timeout, and the next run continues
 // with them.
 func Run(ctx context.Context, options Options, scheduler framework.Scheduler) (message string, err error) {
+	options.standalone = true
 	return RunProgram(ctx, options, programOf(scheduler))
 }
 
@@ -55,13 +56,20 @@ func programOf(scheduler framework.Scheduler) sdk.Program {
 	return sdk.Program{Scheduler: func() framework.Scheduler { return scheduler }}
 }
 
-// RunProgram is like Run for the scheduler of a program and its children.
+// RunProgram is like Run for the scheduler of a program and its children. It opens a port, so that they can exchange messages with the
+// actors of the program's executors.
 func RunProgram(ctx context.Context, options Options, program sdk.Program) (message string, err error) {
 	if options, err = options.withMaster(); err != nil {
 		return "", err
 	}
 	options = options.withLog()
-	const address = "127.0.0.1:0" // The node accepts no connections.
+	options.membership = &membership{}
+	port, err := options.listen()
+	if err != nil {
+		return "", fmt.Errorf("framework %s: %w", options.Info.GetName(), err)
+	}
+	defer port.close()
+	address := port.address()
 	recorder, endRecording, err := options.Recording.Begin(trace.Options{Node: address, Log: options.Log})
 	if err != nil {
 		return "", fmt.Errorf("framework %s: %w", options.Info.GetName(), err)
@@ -76,6 +84,9 @@ func RunProgram(ctx context.Context, options Options, program sdk.Program) (mess
 		return "", err
 	}
 	defer link.close()
+	if err := port.serve(runtime, link.prove); err != nil {
+		return "", err
+	}
 	if options.Prepare != nil {
 		if err := options.Prepare(runtime.Messenger()); err != nil {
 			return "", fmt.Errorf("framework %s: %w", options.Info.GetName(), err)

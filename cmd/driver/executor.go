@@ -32,6 +32,9 @@ type ExecutorOptions struct {
 	// Client is the HTTP client for the agent; nil means a default one. A client with TLS needs Scheme "https".
 	Client *http.Client
 	Scheme string
+	// Listen is the IP:PORT at which the other nodes of the framework reach the executor. The default for each part that is omitted, as in
+	// ":7000", is the address of its container or agent, and a free port.
+	Listen string
 	// Recording configures the recording of the executor's actor. A relative directory is in the sandbox.
 	Recording Recording
 	// Log receives log messages. By default, warnings are written to standard error, which is the file stderr in the
@@ -65,7 +68,12 @@ func RunProgramExecutor(ctx context.Context, options ExecutorOptions, program sd
 	agent.Client, agent.Scheme = options.Client, options.Scheme
 	config.IdleTimeoutNanos = int64(options.IdleTimeout)
 	log := Options{Log: options.Log}.withLog().Log
-	const address = "127.0.0.1:0" // The node accepts no connections.
+	port, err := listen(options.Listen, []string{agent.Agent}, config.GetFrameworkId().GetValue, log)
+	if err != nil {
+		return fmt.Errorf("executor %s: %w", config.GetExecutorId().GetValue(), err)
+	}
+	defer port.close()
+	address := port.address()
 	recorder, endRecording, err := options.Recording.Begin(trace.Options{Node: address, Log: log})
 	if err != nil {
 		return fmt.Errorf("executor %s: %w", config.GetExecutorId().GetValue(), err)
@@ -76,6 +84,9 @@ func RunProgramExecutor(ctx context.Context, options ExecutorOptions, program sd
 
 	way := client.NewExecutor(agent)
 	defer way.Close()
+	if err := port.serve(runtime, way.Issuer(config.GetFrameworkId().GetValue(), config.GetExecutorId().GetValue())); err != nil {
+		return err
+	}
 	toAgent, err := runtime.Open("agent", way)
 	if err != nil {
 		return err

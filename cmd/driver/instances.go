@@ -65,6 +65,7 @@ var (
 // Run participates in the election, and runs a scheduler like the function Run while this instance is the leader. It
 // returns when a scheduler finishes, when ctx ends, or after an error that requires manual intervention.
 func (i *Instance) Run(ctx context.Context, options Options, newScheduler func() framework.Scheduler) (message string, err error) {
+	options.standalone = true
 	return i.RunProgram(ctx, options, sdk.Program{Scheduler: newScheduler})
 }
 

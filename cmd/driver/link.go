@@ -5,14 +5,18 @@ import (
 	"net/http"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/live"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/detector"
 	"github.com/troupe-project/troupe/cluster/election"
+	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/messages/local"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
 
 // link connects a framework with its masters.
@@ -27,7 +31,9 @@ type link struct {
 	masters string
 	// explain asks the framework's master why it is waiting.
 	explain explainer
-	close   func()
+	// prove asks the leading master for the proof of a connection to another node of the framework.
+	prove nodekey.Issuer
+	close func()
 }
 
 // settle waits until the masters have received the last messages of the framework, such as its teardown.
@@ -56,9 +62,36 @@ func linkToMaster(runtime *live.Node, options Options) (link, error) {
 	if err != nil {
 		return link{}, err
 	}
-	return link{close: closeWire, masters: source.String(), explain: explainByAddress(options), follow: func(framework actors.PID) func() {
+	follow := func(framework actors.PID) func() {
 		return detector.Follow(runtime.Messenger(), wire, source, framework, options.Log)
-	}}, nil
+	}
+	return link{
+		close: closeWire, masters: source.String(), explain: explainByAddress(options), prove: options.proveByAddress, follow: follow,
+	}, nil
+}
+
+// proveByAddress asks the master from which the transport has received the last message.
+func (o Options) proveByAddress(ctx context.Context, request nodekey.Request) (nodekey.Proof, error) {
+	address, _ := o.membership.master.Load().(string)
+	master, err := o.clientOf(address)
+	if err != nil {
+		return nodekey.Proof{}, err
+	}
+	defer master.Close()
+	return master.Prove(ctx, request)
+}
+
+// listen opens the port of a program's scheduler. The result is nil for other schedulers.
+func (o Options) listen() (*meshPort, error) {
+	if o.standalone {
+		return nil, nil
+	}
+	masters := o.Wire
+	if o.HTTP != nil {
+		masters = strings.Join(o.HTTP.Masters, ",")
+	}
+	source, _ := election.ParseSource(masters, election.SourceOptions{}) // The link reports an error.
+	return listen(o.Listen, election.Likely(source), o.membership.frameworkID, o.Log)
 }
 
 // rules limit who may send messages to the framework. It only accepts messages from the master to which it has
@@ -79,6 +112,13 @@ func dialOut(runtime *live.Node, options Options) (*transport.Transport, func(),
 	}
 	wire, err := transport.Listen(transport.Config{
 		Advertise: runtime.PID("").Address, Kind: "framework", TLS: options.TLS, Allow: rules, Access: proof, Log: options.Log,
+		OnlyLeaders: true,
+		Admit: func(master transport.Peer, message proto.Message) (proto.Message, error) {
+			options.membership.master.Store(master.Address)
+			event, _ := message.(*schedulerv1.Event)
+			options.membership.note(event)
+			return message, nil
+		},
 	})
 	if err != nil {
 		return nil, nil, err
@@ -86,11 +126,7 @@ func dialOut(runtime *live.Node, options Options) (*transport.Transport, func(),
 	if err := wire.Serve(runtime.System(), nil, runtime.Count); err != nil {
 		return nil, nil, err
 	}
-	return wire, func() {
-		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-		defer cancel()
-		wire.Stop(ctx)
-	}, nil
+	return wire, func() { closeTransport(wire) }, nil
 }
 
 // masterSource returns the settings of HTTP clients, and where they find the leading master.
@@ -115,8 +151,14 @@ func linkOverHTTP(runtime *live.Node, options Options) (link, error) {
 	if err != nil {
 		return link{}, err
 	}
+	heard := config.Heard
 	if options.contact != nil {
-		config.Heard = options.contact.note
+		heard = options.contact.note
+	}
+	config.Heard = func(event *schedulerv1.Event) {
+		if options.membership.note(event); heard != nil {
+			heard(event)
+		}
 	}
 	scheduler := client.NewScheduler(config)
 	messenger, err := runtime.Open("http-master", options.adapter("http-master", scheduler))
@@ -126,9 +168,12 @@ func linkOverHTTP(runtime *live.Node, options Options) (link, error) {
 	explain := func(ctx context.Context, _ actors.PID, framework string) ([]string, error) {
 		return scheduler.Explain(ctx, framework)
 	}
-	return link{needs: messenger.Self(), close: scheduler.Close, masters: source.String(), explain: explain, follow: func(framework actors.PID) func() {
+	follow := func(framework actors.PID) func() {
 		return followOverHTTP(runtime.Messenger(), scheduler, messenger.Self(), election.Alert(source, scheduler.Breaks()), framework, options)
-	}}, nil
+	}
+	return link{
+		needs: messenger.Self(), close: scheduler.Close, masters: source.String(), explain: explain, prove: scheduler.Prove, follow: follow,
+	}, nil
 }
 
 // followOverHTTP configures the adapter for each new leader. The framework always communicates with the adapter. The

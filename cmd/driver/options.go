@@ -50,6 +50,9 @@ type Options struct {
 	HTTP *client.Config
 	// Leader provides the leading master for HTTP; nil: according to HTTP.Masters.
 	Leader election.Source
+	// Listen is the IP:PORT at which the executors of a program reach its scheduler. The default for each part that is omitted, as in
+	// ":7000", is the address on the route to the masters, and a free port.
+	Listen string
 	// ExplicitAcknowledgements requires the scheduler to call Session.Acknowledge for each update. By default, an
 	// update is acknowledged after the scheduler has handled it and its stored changes are durable.
 	ExplicitAcknowledgements bool
@@ -70,6 +73,10 @@ type Options struct {
 	// Use zerolog.Nop() to disable this.
 	Log zerolog.Logger
 
+	// standalone means that the scheduler is not that of a program, and opens no port.
+	standalone bool
+	// membership is set for the link to the master.
+	membership *membership
 	// replace replaces adapters in tests of this package; usually nil.
 	replace func(name string, adapter actors.Adapter) actors.Adapter
 	// openStore opens the common state of all instances; nil means StateDir.

@@ -52,19 +52,27 @@ func (w waits) Receive(_ actors.Messenger, _ actors.PID, msg actors.Message) {
 // explainByAddress asks the node to which the master's actor belongs.
 func explainByAddress(options Options) explainer {
 	return func(ctx context.Context, master actors.PID, framework string) ([]string, error) {
-		config := client.Config{Masters: []string{master.Address}}
-		if options.TLS != nil {
-			secure, err := options.TLS.HTTPClient()
-			if err != nil {
-				return nil, err
-			}
-			config.Client, config.Scheme = secure, "https"
-			if options.Credential != nil { // Without TLS, the transport sends no secrets, so this request doesn't either.
-				config.Principal, config.Secret = options.Credential.Principal, options.Credential.Secret
-			}
+		asking, err := options.clientOf(master.Address)
+		if err != nil {
+			return nil, err
 		}
-		asking := client.NewScheduler(config)
 		defer asking.Close()
 		return asking.Explain(ctx, framework)
 	}
+}
+
+// clientOf returns an HTTP client for a master that the framework reaches through the transport.
+func (o Options) clientOf(master string) (*client.Scheduler, error) {
+	config := client.Config{Masters: []string{master}}
+	if o.TLS != nil {
+		secure, err := o.TLS.HTTPClient()
+		if err != nil {
+			return nil, err
+		}
+		config.Client, config.Scheme = secure, "https"
+		if o.Credential != nil { // Without TLS, the transport sends no secrets, so this client doesn't either.
+			config.Principal, config.Secret = o.Credential.Principal, o.Credential.Secret
+		}
+	}
+	return client.NewScheduler(config), nil
 }

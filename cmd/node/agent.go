@@ -131,6 +131,8 @@ type AgentOptions struct {
 
 	// egress applies to requests to addresses that limited users have chosen. The agent sets it.
 	egress egress.Policy
+	// endpoint is the host:port of the agent.
+	endpoint string
 	// pushedImages reads the images of the masters. The agent sets it.
 	pushedImages *imagestore.Client
 }
@@ -193,7 +195,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.Info = info
 	config.Version = options.Build.Version
 	config.Capabilities = agent.Capabilities()
-	config.Endpoint = n.Address()
+	config.Endpoint, options.endpoint = n.Address(), n.Address()
 	host, port := n.hostPort()
 	config.Ip, info.Port = host, new(int32(port))
 	config.AnyPort = options.anyPort()

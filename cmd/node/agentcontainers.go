@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cmd/node/internal/volumetransfer"
 	"github.com/troupe-project/troupe/isolation/cgroups"
@@ -186,7 +185,7 @@ func (o AgentOptions) isolators(at isolators.Options) ([]container.Isolator, err
 		return nil, err
 	}
 	if o.ExecutorTokens != nil {
-		isolation = append(isolation, tokens{Tokens: o.ExecutorTokens})
+		isolation = append(isolation, tokens{Tokens: o.ExecutorTokens, agent: o.endpoint})
 	}
 	if len(o.Hooks) > 0 {
 		isolation = append(isolation, o.Hooks.Isolator())
@@ -448,27 +447,4 @@ func fillInGPUs(given []*mesos.Resource, options AgentOptions) ([]*mesos.Resourc
 	return append(given, &mesos.Resource{
 		Name: new("gpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(float64(count))},
 	}), nil
-}
-
-// tokens gives each executor a token with which it authenticates to its agent. Tokens are added at the launch instead
-// of by the agent's actor, because the actor's messages are recorded.
-type tokens struct {
-	container.Defaults
-	*access.Tokens
-}
-
-// Name implements container.Isolator.
-func (tokens) Name() string { return "executor authentication" }
-
-// Shape implements container.Shaper. Tasks and nested containers of an executor get no token.
-func (t tokens) Shape(_ context.Context, launch *container.Launch) error {
-	order := launch.Order
-	if order.GetContainerId().GetParent() != nil || order.GetTaskId() != nil || order.GetExecutorId() == nil {
-		return nil
-	}
-	token, err := t.ForExecutor(order.GetFrameworkId().GetValue(), order.GetExecutorId().GetValue(), order.GetContainerId().GetValue())
-	if err == nil {
-		launch.SetVariable("MESOS_EXECUTOR_AUTHENTICATION_TOKEN", token)
-	}
-	return err
 }

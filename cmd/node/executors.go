@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -15,11 +16,14 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/libprocess"
+	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/node/internal/sockets"
+	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/messages/backoff"
 	"github.com/troupe-project/troupe/messages/durable"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // executorVerifier decides whether a request comes from the executor that it names, for HTTP and for libprocess. An executor
@@ -66,7 +70,7 @@ func isFromExecutor(r *http.Request) bool {
 	if libprocess.IsMessage(r) {
 		return libprocess.IsFromExecutor(r)
 	}
-	return r.URL.Path == "/api/v1/executor" || r.URL.Path == "/slave(1)/api/v1/executor"
+	return r.URL.Path == "/api/v1/executor" || r.URL.Path == "/slave(1)/api/v1/executor" || r.URL.Path == nodekey.Path
 }
 
 // executorName identifies an executor on its agent.
@@ -137,4 +141,39 @@ func (v *executorVerifier) await(ctx context.Context, name executorName) (*mesos
 			return nil, 0
 		}
 	}
+}
+
+// tokens gives each executor a token with which it authenticates to its agent. Tokens are added at the launch instead
+// of by the agent's actor, because the actor's messages are recorded.
+type tokens struct {
+	container.Defaults
+	*access.Tokens
+	agent string // host:port
+}
+
+// Name implements container.Isolator.
+func (tokens) Name() string { return "executor authentication" }
+
+// Shape implements container.Shaper. The task of a group gets a token only to connect to the group's frameworks. Other tasks and nested
+// containers get none.
+func (t tokens) Shape(_ context.Context, launch *container.Launch) error {
+	order := launch.Order
+	isTask := order.GetTaskId() != nil
+	if order.GetContainerId().GetParent() != nil || order.GetExecutorId() == nil || isTask && secrets.GroupOf(order.Labels) == "/" {
+		return nil
+	}
+	create := t.ForExecutor
+	if isTask || secrets.IsConfined(order.Labels) {
+		create = t.ForExecutorAPI
+	}
+	framework, executor := order.GetFrameworkId().GetValue(), order.GetExecutorId().GetValue()
+	token, err := create(framework, executor, order.GetContainerId().GetValue())
+	if !isTask {
+		launch.SetVariable("MESOS_EXECUTOR_AUTHENTICATION_TOKEN", token)
+		return err
+	}
+	query := url.Values{"framework_id": {framework}, "executor_id": {executor}}
+	issuer := url.URL{Scheme: "http", User: url.User(token), Host: t.agent, Path: nodekey.Path, RawQuery: query.Encode()}
+	launch.SetVariable(nodekey.IssuerVariable, issuer.String())
+	return err
 }

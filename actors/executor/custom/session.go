@@ -1,6 +1,7 @@
 package custom
 
 import (
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -11,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/peers"
 )
 
 // Session gives an executor access to its context and to the calls of the executor API while it handles one message.
@@ -65,13 +67,16 @@ func (s *Session) Update(taskID string, state mesos.TaskState, message string) {
 	s.Report(status)
 }
 
-// Report is like Update for a status with further fields, such as Data or Healthy. It sets the ID, source and time.
-// Invalid updates, and updates of unknown tasks, are logged and not sent.
+// Report is like Update for a status with further fields, such as Data or Healthy. It sets the ID, source and time, and
+// adds the executor's PID. Invalid updates, and updates of unknown tasks, are logged and not sent.
 func (s *Session) Report(status *mesos.TaskStatus) {
 	a := s.actor
 	status = proto.CloneOf(status)
 	status.Source, status.ExecutorId = mesos.TaskStatus_SOURCE_EXECUTOR.Enum(), a.config.GetExecutorId()
 	report.Stamp(s, status)
+	if self := s.Self(); !strings.HasSuffix(self.Address, ":0") { // Otherwise the node accepts no connections.
+		peers.AddExecutor(status, self.Text())
+	}
 	call := a.call(executorv1.Call_UPDATE)
 	call.Update = &executorv1.Call_Update{Status: status}
 	id := status.GetTaskId().GetValue()

@@ -56,6 +56,9 @@ func (c *Cluster) AddProgram(info *mesos.FrameworkInfo, program sdk.Program) *Gu
 // members of sets. Call it during the run, with World.After. The run fails if the host doesn't exist.
 func (c *Cluster) Drain(host string, duration time.Duration) { c.engine.Drain(host, duration) }
 
+// PowerOff turns off a host without notice, which ends its tasks, and starts it again after the duration. Call it like Drain.
+func (c *Cluster) PowerOff(host string, duration time.Duration) { c.engine.PowerOff(host, duration) }
+
 // Leader returns the node of the leading master; nil if there is none.
 func (c *Cluster) Leader() *simulation.Node { return c.engine.Leader() }
 

@@ -193,6 +193,9 @@ func (h *host) start(p *process) {
 			return report{func() { p.ended = true; h.endContainer(p) }}
 		}},
 	})
+	p.node.Join(simulation.Membership{
+		Framework: p.order.GetFrameworkId().GetValue, Host: h.Node, CanProve: func() bool { return h.Running() && !h.Frozen() },
+	})
 	p.node.AllowPanics(slices.Collect(maps.Keys(h.program.Kinds()))...)
 	config := &local.CustomExecutorConfig{
 		FrameworkId: p.order.GetFrameworkId(), ExecutorId: p.order.GetExecutorId(),

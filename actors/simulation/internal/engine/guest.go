@@ -41,11 +41,18 @@ func (g *Guest) Outcome() *local.FrameworkFinished { return g.outcome }
 
 // AddFramework implements the method of package cluster, which has its description.
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() framework.Scheduler) *Guest {
-	return c.AddProgram(info, sdk.Program{Scheduler: newScheduler})
+	return c.addGuest(info, sdk.Program{Scheduler: newScheduler})
 }
 
 // AddProgram is like AddFramework for the scheduler of a program and its children.
 func (c *Cluster) AddProgram(info *mesos.FrameworkInfo, program sdk.Program) *Guest {
+	g := c.addGuest(info, program)
+	watched := c.guests.byAddress.Get(g.Address())
+	g.Join(simulation.Membership{Framework: func() string { return watched.id }, CanProve: func() bool { return c.Leader() != nil }})
+	return g
+}
+
+func (c *Cluster) addGuest(info *mesos.FrameworkInfo, program sdk.Program) *Guest {
 	newScheduler := program.Scheduler
 	info = guestInfo(info)
 	if err := codec.CheckRequired(info); err != nil {
@@ -97,14 +104,32 @@ func guestInfo(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	return info
 }
 
+// hostNamed fails the run and returns nil if the host doesn't exist.
+func (c *Cluster) hostNamed(name, action string) *AgentHost {
+	h := ordered.First(c.Agents, func(h *AgentHost) bool { return h.Hostname == name })
+	if h == nil {
+		c.World.Fail(fmt.Errorf("%s: unknown host %q; the %d hosts are named agent-0, agent-1 and so on", action, name, len(c.Agents)))
+	}
+	return h
+}
+
+// PowerOff turns off a host, and starts it again after the duration.
+func (c *Cluster) PowerOff(host string, duration time.Duration) {
+	if h := c.hostNamed(host, "power off"); h != nil {
+		c.Storm.Hold(h.Node)
+		h.PowerOff()
+		h.Machine.Reboot()
+		c.World.After(duration, func() { c.Storm.Release(h.Node) })
+	}
+}
+
 // Drain drains the agent of a host, and reactivates it after the duration.
 func (c *Cluster) Drain(host string, duration time.Duration) {
-	at := slices.IndexFunc(c.Agents, func(h *AgentHost) bool { return h.Hostname == host })
-	if at < 0 {
-		c.World.Fail(fmt.Errorf("drain: unknown host %q; the %d hosts are named agent-0, agent-1 and so on", host, len(c.Agents)))
+	h := c.hostNamed(host, "drain")
+	if h == nil {
 		return
 	}
-	id := c.Agents[at].agentID()
+	id := h.agentID()
 	if id == nil {
 		c.World.After(time.Second, func() { c.Drain(host, duration) })
 		return
@@ -126,6 +151,8 @@ type guestWatch struct {
 
 type watchedGuest struct {
 	name string
+	// id is empty before the first subscription of the current life.
+	id string
 	// wasSubscribed refers to all lives. Later refusals can be due to faults, and end only the framework.
 	wasSubscribed bool
 }
@@ -139,6 +166,7 @@ func (w *guestWatch) Finish(time.Time) error { return nil }
 // Record implements actors.Recorder.
 func (w *guestWatch) Record(life actors.Life) actors.Tape {
 	if g := w.byAddress.Get(life.Self.Address); g != nil && life.Self.Name == frameworkName {
+		g.id = ""
 		return &guestTape{watch: w, guest: g}
 	}
 	return actors.Silence{}
@@ -157,6 +185,7 @@ func (t *guestTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg acto
 	switch msg := msg.(type) {
 	case *schedulerv1.Event:
 		g.wasSubscribed, refusal = g.wasSubscribed || msg.Subscribed != nil, msg.Error.GetMessage()
+		g.id = cmp.Or(msg.Subscribed.GetFrameworkId().GetValue(), g.id)
 	case *wire.SchedulerCallRefused:
 		if msg.GetType() == schedulerv1.Call_SUBSCRIBE && msg.GetStatus() != http.StatusServiceUnavailable {
 			refusal = msg.GetMessage()

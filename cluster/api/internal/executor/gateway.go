@@ -49,16 +49,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("Failed to validate Executor::Call: %v", err).Send(w)
 		return
 	}
-	who := access.Of(r)
-	if !who.IsExecutor(call.GetFrameworkId().GetValue(), call.GetExecutorId().GetValue()) || g.Ended != nil && g.Ended(who.Container()) {
-		web.Refuse(http.StatusForbidden, "The token belongs to another executor, or to an earlier run of this one").Send(w)
+	if refusal := g.CheckCaller(r, call.GetFrameworkId().GetValue(), call.GetExecutorId().GetValue()); refusal != nil {
+		refusal.Send(w)
 		return
-	}
-	if g.Verify != nil {
-		if err := g.Verify(r, call.GetFrameworkId().GetValue(), call.GetExecutorId().GetValue()); err != nil {
-			web.Refuse(http.StatusForbidden, "Not authorized: "+err.Error()).Send(w)
-			return
-		}
 	}
 	if !g.Access.Allows(r, access.ExecutorCalls, call.GetType().String()) {
 		web.Refuse(http.StatusForbidden, "").Send(w)
@@ -79,6 +72,19 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		g.Call(w, r, &local.HandleExecutorCall{Call: call, Principal: g.Principal(r)})
 	}
+}
+
+// CheckCaller refuses a request unless it comes from the executor that it names.
+func (g *Gateway) CheckCaller(r *http.Request, framework, executor string) *web.Refusal {
+	if who := access.Of(r); !who.IsExecutor(framework, executor) || g.Ended != nil && g.Ended(who.Container()) {
+		return web.Refuse(http.StatusForbidden, "The token belongs to another executor, or to an earlier run of this one")
+	}
+	if g.Verify != nil {
+		if err := g.Verify(r, framework, executor); err != nil {
+			return web.Refuse(http.StatusForbidden, "Not authorized: "+err.Error())
+		}
+	}
+	return nil
 }
 
 // subscribe also works during recovery, because recovery waits for executors to subscribe again.

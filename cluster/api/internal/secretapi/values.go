@@ -75,6 +75,9 @@ func (s *Server) ServeValue(w http.ResponseWriter, r *http.Request) error {
 	if task == nil {
 		return handler.Forbid(errors.New("the masters provide secrets only to active tasks"))
 	}
+	if request.NodesOf != "" {
+		return s.sendNodeKey(w, r, request, task)
+	}
 	if info := s.View.FrameworkInfo(request.FrameworkID); !secrets.AreProvidedTo(info, s.ServicePrincipals) {
 		return handler.Forbid(fmt.Errorf("the masters provide secrets only to frameworks in their --service_principals, which don't include '%s', "+
 			"and to frameworks that belong to a group if that flag is set", info.GetPrincipal()))

@@ -4,6 +4,8 @@ package channels
 var allowed = map[string]string{
 	// The connections of the actors.
 	"cluster/transport/dialer.go": "connects the actors of two nodes",
+	"cluster/client/proof.go":     "gets the proof for a connection between the nodes of a framework",
+	"cmd/driver/mesh.go":          "finds the address of a framework's node",
 	"cluster/transport/tls.go":    "connects to nodes of Mesos, which use libprocess",
 	"cluster/client/executor.go":  "carries the calls of an executor over the HTTP API of Mesos",
 	"cluster/client/post.go":      "carries the calls of a framework over the HTTP API of Mesos",
