@@ -139,23 +139,29 @@ func (m *Marathon) precedesGate(d *deployment, current *pb.Action) bool {
 	return hasAction(plan.Steps[1:], scaleApplication, current.GetApp()) || hasAction(plan.Steps[1:], restartApplication, current.GetApp())
 }
 
-// markUntried marks the versions that a deployment starts after its first gate.
-func (m *Marathon) markUntried(d *pb.Deployment) {
-	first := slices.IndexFunc(d.Steps, func(step *pb.Step) bool { return isGate(step.Actions[0]) })
-	if first < 0 {
-		return
-	}
-	for _, step := range d.Steps[first:] {
+// gatedApps returns the apps whose updates begin after the first gate of a plan.
+func gatedApps(d *pb.Deployment) (ids []string) {
+	isGated, seen := false, map[string]bool{}
+	for _, step := range d.Steps {
 		for _, action := range step.Actions {
-			a := m.apps.Get(action.GetApp())
-			if !moves(action) || m.isUntried(a.definition()) || a.definition().GetVersion() == a.record.GetRunning() {
-				continue
+			if isGated = isGated || isGate(action); moves(action) && !seen[action.GetApp()] {
+				if seen[action.GetApp()] = true; isGated {
+					ids = append(ids, action.GetApp())
+				}
 			}
-			stored := slices.DeleteFunc(a.record.Untried, func(version string) bool { return a.at(version) == nil })
-			a.record.Untried = append(stored, a.definition().GetVersion())
-			m.keep(a)
 		}
 	}
+	return ids
+}
+
+// markUntried marks the latest version of an app, unless it is the running one.
+func (m *Marathon) markUntried(a *app) {
+	if m.isUntried(a.definition()) || a.definition().GetVersion() == a.record.GetRunning() {
+		return
+	}
+	stored := slices.DeleteFunc(a.record.Untried, func(version string) bool { return a.at(version) == nil })
+	a.record.Untried = append(stored, a.definition().GetVersion())
+	m.keep(a)
 }
 
 // abort ends or halts a deployment whose release or canary has failed.

@@ -119,7 +119,10 @@ func active(instances []*instance) []*instance {
 func (i *instance) isInactive() bool { return i.record.GetInactive() || i.awaitsVolumes() }
 
 // strategy implements rollout.Strategy with the upgradeStrategy and the killSelection of an app.
-type strategy struct{ app *app }
+type strategy struct {
+	app    *app
+	target *pb.App
+}
 
 func (s strategy) Limits(version string, wanted int) rollout.Limits {
 	return limitsOf(s.app.at(version), wanted, s.app.record.GetByOperation())
@@ -136,22 +139,17 @@ func limitsOf(def *pb.App, wanted int, byOperation bool) rollout.Limits {
 	default:
 		maximum = minimum + 1
 	}
-	return rollout.Limits{Minimum: minimum, Maximum: maximum, Strict: over == 0}
+	return rollout.Limits{Minimum: minimum, Maximum: maximum, Strict: over == 0, Starts: definition.MaximumStarts(def, byOperation)}
 }
 
-func (s strategy) Sort(instances []*instance) { sortByKillOrder(instances, s.app.current()) }
+func (s strategy) Sort(instances []*instance) { sortByKillOrder(instances, s.target) }
 
 func (s strategy) Split(instances []*instance, wanted int) (surplus, kept []*instance) {
-	return splitSurplus(instances, wanted, s.app.current())
-}
-
-// splitSurplus returns the instances that are killed to leave the wanted number, and the others. It modifies the list.
-func splitSurplus(instances []*instance, wanted int, of *pb.App) (surplus, kept []*instance) {
 	if len(instances) > wanted {
-		sortByKillOrder(instances, of)
+		s.Sort(instances)
 	}
 	for len(instances) > wanted {
-		n := nextToKill(instances, of)
+		n := nextToKill(instances, s.target)
 		surplus = append(surplus, instances[n])
 		instances = slices.Delete(instances, n, n+1)
 	}

@@ -68,7 +68,7 @@ func (i *instance) isObsoleteCanary() bool {
 
 // fillCanarySlots chooses the number of slots for the latest version, and carries out their plan.
 func (m *Marathon) fillCanarySlots(s *framework.Session, a *app) {
-	slots := rolloutApp{Strategy: canaryStrategy{strategy{a}}}
+	slots := rolloutApp{Strategy: canaryStrategy{strategy{a, a.current()}}}
 	slots.Instances = slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.record.GetCanary() })
 	d := m.canaryDeployment(a.id())
 	if a.hasCanaries = d != nil || len(slots.Instances) > 0; d != nil {

@@ -135,8 +135,8 @@ func (m *Marathon) sendChangeEvents(s *framework.Session, changes []definition.C
 	}
 }
 
-// deployAndReply deploys the changes of a group and answers when they are durable.
-func (m *Marathon) deployAndReply(s *framework.Session, changes []definition.Change, group string, minRunning *durationpb.Duration) {
+// deployAndReply deploys the changes of a group and answers when they are durable. It returns the ID of the deployment.
+func (m *Marathon) deployAndReply(s *framework.Session, changes []definition.Change, group string, minRunning *durationpb.Duration) string {
 	deployment := m.deploy(s, changes, group, minRunning)
 	answer := &pb.AppsChanged{
 		DeploymentId: deployment.GetId(), Version: deployment.GetVersion(), Created: len(changes) > 0 && changes[0].Before == nil,
@@ -147,11 +147,12 @@ func (m *Marathon) deployAndReply(s *framework.Session, changes []definition.Cha
 		}
 	}
 	m.journal.Answer(s, answer)
+	return answer.DeploymentId
 }
 
 // change determines the new definition of an app.
 func (m *Marathon) change(asked *pb.AppChange) (definition.Change, *pb.Refused) {
-	c := definition.Change{ID: appid.Absolute(asked.GetApp().GetId()), Asked: asked}
+	c := definition.Change{ID: appid.Absolute(asked.GetApp().GetId()), Asked: asked, ByOperation: asked.Declared}
 	if refused := m.checkName(c.ID); refused != nil {
 		return c, refused
 	}
@@ -193,15 +194,23 @@ func (m *Marathon) change(asked *pb.AppChange) (definition.Change, *pb.Refused) 
 		c.After = proto.CloneOf(old)
 		return c, nil
 	}
-	c.After = m.settingsForChanges().Complete(c, asked, m.newRole(c.ID, m.groups))
-	if asked.Declared && c.Before != nil {
+	return m.define(c, m.newRole(c.ID, m.groups)), nil
+}
+
+// define completes the definition in a request. role is the default. A definition that doesn't run yet is no unchanged one.
+func (m *Marathon) define(c definition.Change, role string) definition.Change {
+	c.After = m.settingsForChanges().Complete(c, c.Asked, role)
+	if c.Before == nil {
+		return c
+	}
+	if !c.Defines() {
+		return m.stoppingRunningVersion(c)
+	}
+	if c.Asked.Declared {
 		definition.SetInstances(c.After, c.DeclaredInstances())
-		c.Resumes = m.hasInterruptedUpdate(m.apps.Get(c.ID))
 	}
-	if !asked.Declared && !asked.Whole && !slices.ContainsFunc(asked.Fields, func(field string) bool { return field != "id" && field != "instances" }) {
-		c = m.stoppingRunningVersion(c)
-	}
-	return c, nil
+	c.Resumes = m.hasInterruptedUpdate(m.apps.Get(c.ID))
+	return c
 }
 
 // check returns an error if definitions are invalid or conflict with other apps.

@@ -23,21 +23,20 @@ func (m *Marathon) hasInterruptedUpdate(a *app) bool {
 	return slices.ContainsFunc(active(a.instances), func(i *instance) bool { return i.stale(latest) && !i.record.GetKilling() })
 }
 
-// inheritedChanges returns the incomplete changes of replaced deployments that changes from files continue. The fix of an
-// app then also completes the apps that were waiting for it, whose files already equal their definitions. Other
-// changes continue a deployment that has untried versions, unless they abandon it.
+// inheritedChanges returns the incomplete changes of replaced deployments that the next one continues. The correction of an app then
+// also completes the apps that were waiting for it. Scaling or a restart doesn't wait for other apps, unless their versions are untried.
+// A change that abandons its deployment continues only the apps whose definitions are in the request.
 func (m *Marathon) inheritedChanges(replaced []*deployment, changes []definition.Change) (inherited []definition.Change) {
 	if len(replaced) == 0 {
 		return nil
 	}
-	changed, declared := map[string]bool{}, true
+	changed, defined := map[string]bool{}, map[string]bool{}
 	for _, c := range changes {
-		changed[c.ID], declared = !c.Unchanged(), declared && c.Asked.GetDeclared()
+		changed[c.ID], defined[c.ID] = !c.Unchanged(), c.Defines()
 	}
+	abandons, corrects := slices.ContainsFunc(changes, m.abandons), slices.ContainsFunc(changes, definition.Change.Defines)
 	for _, d := range replaced {
-		if !declared && (!m.hasUntried(d) || slices.ContainsFunc(changes, m.abandons)) {
-			continue
-		}
+		continuesAll := !abandons && (corrects || m.hasUntried(d))
 		pending := map[string]string{} // actions by app ID
 		plan := d.record.GetDeployment()
 		for _, step := range plan.GetSteps()[max(0, plan.GetCurrentStep()-1):] {
@@ -49,7 +48,7 @@ func (m *Marathon) inheritedChanges(replaced []*deployment, changes []definition
 		}
 		for _, before := range d.record.GetBefore() {
 			id := before.GetId()
-			if pending[id] == "" || changed[id] {
+			if pending[id] == "" || changed[id] || !continuesAll && !defined[id] {
 				continue
 			}
 			c := definition.Change{ID: id, After: m.apps.Get(id).definition(), Restart: pending[id] == restartApplication}
@@ -100,7 +99,7 @@ func (m *Marathon) planned(s *framework.Session, changes []definition.Change) *p
 		if c.PullsNewImage() {
 			planned.Changes[n].NewImages = c.Images
 		}
-		planned.Changes[n].Volumes = slices.Concat(m.unusedVolumeEffects(c), m.scalingEffects(c), m.closedPortEffects(c))
+		planned.Changes[n].Volumes = slices.Concat(m.unusedVolumeEffects(c), m.leftVolumes(c), m.closedPortEffects(c))
 	}
 	m.addPlannedGates(planned.Changes, changes)
 	m.volumeView().AddEffects(planned.Changes, changes)

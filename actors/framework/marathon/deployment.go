@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // deployment is a running deployment.
@@ -24,8 +23,7 @@ type deployment struct {
 	// a completed action can become incomplete again.
 	actions   map[string]*pb.Action
 	open      map[string]bool
-	continued map[string]bool  // apps that the next step updates; see carryOver
-	had       map[string]int32 // number of instances of each app before the change
+	continued map[string]bool // apps that the next step updates; see carryOver
 
 	releases  map[string]*run // by app ID
 	promotion actors.Timer    // set while the canaries of the current step wait for their automatic promotion
@@ -39,10 +37,7 @@ type deployment struct {
 func (d *deployment) id() string { return d.record.GetDeployment().GetId() }
 
 func (m *Marathon) addDeployment(record *pb.DeploymentRecord) *deployment {
-	d := &deployment{record: record, had: map[string]int32{}, releases: map[string]*run{}}
-	for _, before := range record.GetBefore() {
-		d.had[before.GetId()] = before.GetInstances()
-	}
+	d := &deployment{record: record, releases: map[string]*run{}}
 	d.halted = m.haltOf(d) != nil
 	m.deployments.Set(d.id(), d)
 	m.watches.wake(keyDeployment+d.id(), batchTime)
@@ -135,6 +130,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []definition.Change, gro
 		m.markDirty(c.ID) // It may get back a port; see portTaker.
 	}
 	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums, Replacements: replacements}
+	gated := gatedApps(d)
 	m.changeRunningVersions(s, d, changes)
 	d.Version = new(m.version(s))
 	for n, c := range all {
@@ -162,7 +158,9 @@ func (m *Marathon) deploy(s *framework.Session, changes []definition.Change, gro
 		m.withdrawImage(s, c, all)
 	}
 	m.sendEvent(s, "group_change_success", &pb.Event{GroupId: &group, Version: d.Version})
-	m.markUntried(d)
+	for _, id := range gated {
+		m.markUntried(m.apps.Get(id))
+	}
 	begun := m.addDeployment(record)
 	begun.releases = releases
 	m.begin(s, begun, 0)
@@ -208,8 +206,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	info.AppliedInstances = c.AppliedInstances()
 	c.After.Version, c.After.VersionInfo = &version, info
 	if definition.ConfigurationOf(c.After) != definition.ConfigurationOf(c.Before) {
-		stopsFirst := a.record.GetByOperation() && definition.WritesHostPath(c.After) // See definition.OverCapacity.
-		a.record.ByOperation = new(c.ByOperation || stopsFirst)
+		a.record.ByOperation = new(c.HasTroupeDefaults(a.record))
 	}
 	if c.Before == nil {
 		a.record.Running = nil
@@ -276,7 +273,10 @@ func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 		switch {
 		case m.precedesGate(of, action):
 		case moves(action):
-			m.makeCurrent(s, m.apps.Get(action.GetApp()))
+			a := m.apps.Get(action.GetApp())
+			if m.makeCurrent(s, a); a != nil && action.GetAction() == restartApplication {
+				m.handle(a, rollout.Resumed{})
+			}
 		case action.GetAction() == releaseApplication:
 			m.startRelease(s, of, action.GetApp())
 		case action.GetAction() == canaryApplication:
@@ -358,39 +358,13 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 		return true
 	case d.continued[a.id()]:
 		return !a.hasStarted()
+	case action.GetAction() == scaleApplication && rollout.IsInterrupted(a.record.Rollout):
 	case a.holdsSlots():
 		return true
 	case action.GetAction() != scaleApplication || a.current().GetEveryAgent() || a.hasOldInstances():
 		return !m.isUpdated(a)
-	case m.precedesGate(d, action): // Its earlier definition is already scaled.
-		return isScaling(active(a.instances), a.target(), 0)
 	}
-	return isScaling(active(a.instances), a.target(), d.had[a.id()])
-}
-
-// isScaling reports whether surplus instances are still running, or added ones are not ready. had is the number of
-// instances before the app was scaled.
-func isScaling(instances []*instance, current *pb.App, had int32) bool {
-	var left, added, older int32
-	for _, i := range instances {
-		killing := i.record.GetKilling()
-		// An unreachable instance can't report its end. It is killed when it returns.
-		if killing && i.state == mesos.TaskState_TASK_UNREACHABLE {
-			continue
-		}
-		left++
-		switch {
-		// The deployment doesn't wait for older instances: one that is unhealthy or fails repeatedly would prevent
-		// changes of the app. One that is leaving doesn't count next to its replacement.
-		case i.made.version != current.GetVersion() && !killing && i.record.GetLeaving() == nil:
-			older++
-		case i.made.version == current.GetVersion() && i.ready():
-			added++
-		}
-	}
-	// There can be more older instances than before: those that an earlier change had not yet killed are kept instead of
-	// launching new ones.
-	return left > current.GetInstances() || added < current.GetInstances()-max(had, older)
+	return !rollout.HasSize(a.record.Rollout, m.describe(a))
 }
 
 // isDeploying reports whether the current step of a deployment scales the app or replaces its tasks.
@@ -519,7 +493,8 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 		}
 		back = append(back, m.restoringImages(c))
 	}
-	refused := m.admitRestored(back)
+	groups := m.formerGroups(canceled)
+	refused := cmp.Or(m.admitRestored(back), m.admitFormerGroups(groups, back))
 	if refused == nil {
 		refused = m.refuseUnaccepted(s, msg.Acceptance, back)
 	}
@@ -529,7 +504,8 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 	}
 	m.cancelOperationsOf(msg.Id)
 	m.giveUp(s, []*deployment{canceled}, back)
-	m.deployAndReply(s, back, "/", msg.MinRunningTime)
+	changed := m.regroup(groups)
+	m.noteGroups(m.deployAndReply(s, back, "/", msg.MinRunningTime), changed)
 }
 
 // dismissByForce ends a deployment without restoring its apps, unless their versions are untried.

@@ -46,8 +46,9 @@ func (r routedApps) Versions(id string) []*pb.App {
 
 func (r routedApps) Pending(id string) func(ingress.Domain) bool {
 	a, versions := r.m.apps.Get(id), r.Versions(id)
-	if d := r.m.locks[id]; d != nil && d.had[id] > 0 { // The update may stop the former instances first.
-		if at := slices.IndexFunc(d.record.Before, func(before *pb.App) bool { return before.GetId() == id }); at >= 0 {
+	if d := r.m.locks[id]; d != nil { // The update may stop the former instances first.
+		at := slices.IndexFunc(d.record.Before, func(before *pb.App) bool { return before.GetId() == id })
+		if at >= 0 && d.record.Before[at].GetInstances() > 0 {
 			versions = append(versions, d.record.Before[at])
 		}
 	}

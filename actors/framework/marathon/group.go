@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -98,15 +99,60 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 	if msg.Kind == pb.AppChange_DELETE {
 		m.forgetProjects(id)
 	}
-	for _, group := range next.gone {
-		delete(m.groups, group)
-		m.journal.Forget(keyGroup + group)
+	changed := m.regroup(next)
+	m.sendChangeEvents(s, next.changes, msg.ClientIp, msg.Uri)
+	m.noteGroups(m.deployAndReply(s, next.changes, id, msg.MinRunningTime), changed)
+}
+
+// regroup stores the groups of a request, and returns those that have changed.
+func (m *Marathon) regroup(next *regrouping) (changed []*pb.ChangedGroup) {
+	after := m.regrouped(next)
+	for _, id := range next.gone {
+		if before := m.groups[id]; before != nil && after[id] == nil {
+			changed = append(changed, &pb.ChangedGroup{Before: before})
+			delete(m.groups, id)
+			m.journal.Forget(keyGroup + id)
+		}
 	}
 	for _, group := range next.groups {
-		m.keepGroup(group)
+		if before := m.groups[group.Id]; !proto.Equal(before, group) {
+			changed = append(changed, &pb.ChangedGroup{Before: before, After: group})
+			m.keepGroup(group)
+		}
 	}
-	m.sendChangeEvents(s, next.changes, msg.ClientIp, msg.Uri)
-	m.deployAndReply(s, next.changes, id, msg.MinRunningTime)
+	return changed
+}
+
+// noteGroups stores the changed groups with a deployment, unless it has already ended.
+func (m *Marathon) noteGroups(deploymentID string, changed []*pb.ChangedGroup) {
+	if d := m.deployments.Get(deploymentID); d != nil {
+		d.record.Groups = changed
+		m.records.Keep(keyDeployment+deploymentID, d.record)
+	}
+}
+
+// formerGroups returns the change that undoes the groups of a deployment. It leaves out those that another request has changed since.
+func (m *Marathon) formerGroups(d *deployment) *regrouping {
+	back := &regrouping{}
+	for _, group := range d.record.Groups {
+		switch id := cmp.Or(group.After, group.Before).Id; {
+		case !proto.Equal(m.groups[id], group.After):
+		case group.Before == nil:
+			back.gone = append(back.gone, id)
+		case m.apps.Get(id).definition() == nil:
+			back.groups = append(back.groups, group.Before)
+		}
+	}
+	return back
+}
+
+// admitFormerGroups refuses groups that the sender may not restore, or whose dependencies would now form a cycle.
+func (m *Marathon) admitFormerGroups(groups *regrouping, apps []definition.Change) *pb.Refused {
+	if len(groups.groups)+len(groups.gone) == 0 {
+		return nil
+	}
+	m.checkDependencies(&groups.problems, apps, m.regrouped(groups))
+	return cmp.Or(m.authorizeRegrouping(groups), groups.problems.Refusal())
 }
 
 // list records an app or a group in the request, and rejects duplicates.
@@ -147,8 +193,7 @@ func (m *Marathon) unfold(s *framework.Session, next *regrouping, group *pb.Grou
 		}
 		next.list("app", c.ID)
 		c.Before = m.apps.Get(c.ID).definition()
-		c.After = m.settingsForChanges().Complete(c, asked, role)
-		next.changes = append(next.changes, c)
+		next.changes = append(next.changes, m.define(c, role))
 		apps[c.ID] = true
 	}
 	for i, below := range group.GetGroups() {

@@ -177,36 +177,61 @@ func (a *app) target() *pb.App {
 	return current
 }
 
-// carryOver repeats the update of an app in the next layer if no app there needs it to be ready. A step waits only for
-// the start of an app that the next step continues. Gates still wait for all earlier updates.
+// carryOver repeats the update of an app in the next step if no app there needs it to be ready. A step waits only for the start of an app
+// that the next step continues. A release waits for all earlier updates, except of apps of which it or a later one only awaits the start:
+// such a release may be what makes them healthy.
 func carryOver(layers []layer, g *graph) {
 	if !slices.ContainsFunc(g.ids, func(id string) bool {
 		return g.apps[id].IsComposeService() || g.apps[id].GetLabels()[pb.StartAfterLabel] != ""
 	}) {
 		return
 	}
-	for n := 1; n < len(layers); n++ {
-		next := &layers[n]
-		if len(next.releases)+len(next.canaries) > 0 || len(next.updates) == 0 {
-			continue
+	var open []*pb.Action // the updates in the previous step
+	for n := range layers {
+		l := &layers[n]
+		if len(l.releases) > 0 || len(l.updates) == 0 {
+			open = slices.DeleteFunc(open, func(update *pb.Action) bool { return !releaseAwaitsStart(layers[n:], g, update.GetApp()) })
 		}
-		needed := map[string]bool{}
-		for _, update := range next.updates {
-			id := update.GetApp()
-			for _, dependency := range g.needs(id) {
-				if !awaitsOnlyStart(g.apps[id], dependency) {
-					for _, member := range append(slices.Clone(g.members(dependency)), dependency) {
-						needed[member] = true
-					}
+		if len(l.releases) > 0 {
+			open = unneeded(open, l.releases, g)
+			l.releases = append(l.releases, open...)
+		}
+		if len(l.canaries) > 0 {
+			open = nil
+		}
+		if len(l.updates) > 0 {
+			l.updates = append(l.updates, unneeded(open, l.updates, g)...)
+			open = slices.Clone(l.updates)
+		}
+	}
+}
+
+// releaseAwaitsStart reports whether a release in these layers only awaits the start of an app.
+func releaseAwaitsStart(layers []layer, g *graph, id string) bool {
+	return slices.ContainsFunc(layers, func(l layer) bool {
+		return slices.ContainsFunc(l.releases, func(release *pb.Action) bool { return awaitsOnlyStart(g.apps[release.GetApp()], id) })
+	})
+}
+
+// unneeded returns copies of the updates whose apps needn't be ready for a step.
+func unneeded(updates, step []*pb.Action, g *graph) (copies []*pb.Action) {
+	needed := map[string]bool{}
+	for _, next := range step {
+		id := next.GetApp()
+		for _, dependency := range g.needs(id) {
+			if !awaitsOnlyStart(g.apps[id], dependency) {
+				for _, member := range append(slices.Clone(g.members(dependency)), dependency) {
+					needed[member] = true
 				}
 			}
 		}
-		for _, update := range layers[n-1].updates {
-			if !needed[update.GetApp()] {
-				next.updates = append(next.updates, action(update.GetAction(), update.GetApp()))
-			}
+	}
+	for _, update := range updates {
+		if !needed[update.GetApp()] {
+			copies = append(copies, action(update.GetAction(), update.GetApp()))
 		}
 	}
+	return copies
 }
 
 // continuedApps returns the apps that the next step of a deployment updates.

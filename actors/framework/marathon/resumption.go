@@ -91,21 +91,24 @@ func (i *instance) dueIn() *demand {
 	return ordered.First(append([]*demand{i.app.queue}, i.app.former...), func(q *demand) bool { return slices.Contains(q.dueInstances(), i) })
 }
 
-// scalingEffects warns if an app is scaled down, and continues with the data of only some instances.
-func (m *Marathon) scalingEffects(c definition.Change) []*pb.VolumeEffect {
+// leftVolumes returns the consequence of scaling down an app whose instances have their own data.
+func (m *Marathon) leftVolumes(c definition.Change) []*pb.VolumeEffect {
 	a, wanted := m.apps.Get(c.ID), int(c.After.GetInstances())
-	if a == nil || !definition.Resident(c.After) || wanted == 0 || wanted >= int(c.Before.GetInstances()) {
+	if !definition.Resident(c.After) || wanted == 0 || wanted >= int(c.Before.GetInstances()) || a.record.Rollout == nil {
 		return nil
 	}
-	kept := slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool {
-		return len(i.volumes()) == 0 || i.awaitsVolumes() || i.record.GetKilling() && !i.record.GetRestarts()
-	})
-	left, kept := splitSurplus(kept, wanted, c.After)
-	due := a.queue.dueInstances()
-	resumed := min(len(due), wanted-len(kept))
-	if kept, left = append(kept, due[:resumed]...), append(left, due[resumed:]...); len(left) == 0 {
+	ranked := slices.DeleteFunc(active(a.instances), func(i *instance) bool { return i.Facts().Stopping })
+	stopped := m.planScaling(a, c.After).Stop
+	ranked = slices.DeleteFunc(ranked, func(i *instance) bool { return slices.Contains(stopped, i) })
+	slices.Reverse(stopped) // The last one to stop is the first to resume.
+	for _, q := range append(slices.Clone(a.former), a.queue) {
+		stopped = append(stopped, q.dueInstances()...)
+	}
+	ranked = slices.DeleteFunc(append(ranked, stopped...), func(i *instance) bool { return len(i.volumes()) == 0 })
+	if len(ranked) <= wanted {
 		return nil
 	}
+	kept, left := ranked[:wanted], ranked[wanted:]
 	list := func(instances []*instance) string {
 		var names []string
 		for _, i := range instances {

@@ -6,10 +6,13 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // This file describes apps to package rollout, and sends it their events. balance.go carries out its plans.
@@ -24,7 +27,7 @@ func (i *instance) Facts() rollout.Facts {
 	return rollout.Facts{
 		Slot: i.slot(), Version: i.made.version, Configuration: i.made.configuration, Running: i.runs(), Ready: i.ready(),
 		Stopping: i.record.GetKilling() && !i.record.GetRestarts(), Leaving: i.record.GetLeaving() != nil || i.isObsoleteCanary(),
-		Inactive: i.record.GetInactive(), Suspended: i.awaitsVolumes(),
+		Inactive: i.record.GetInactive(), Suspended: i.awaitsVolumes(), Unreachable: i.state == mesos.TaskState_TASK_UNREACHABLE,
 	}
 }
 
@@ -80,7 +83,7 @@ func (m *Marathon) describe(a *app) rolloutApp {
 	}
 	return rolloutApp{
 		Instances: regular, Wanted: a.wanted(), Finished: int(a.record.GetFinished()), Deploying: m.isDeploying(a.id()), Pulling: a.isPulling(),
-		Named: a.set != nil || a.coverage != nil, Names: members, Elastic: a.coverage != nil, Strategy: strategy{a},
+		Named: a.set != nil || a.coverage != nil, Names: members, Elastic: a.coverage != nil, Strategy: strategy{a, a.current()},
 	}
 }
 
@@ -109,6 +112,16 @@ func (m *Marathon) beginRollout(a *app, had int) {
 		a.record.Rollout = &pb.RolloutRecord{}
 	}
 	m.handle(a, rollout.Begun[*instance]{App: m.describe(a), Target: versionOf(a.current()), Had: had, Eager: !a.record.GetByOperation() && a.set == nil})
+}
+
+// planScaling returns what the rollout of an app would do first at the size of a definition.
+func (m *Marathon) planScaling(a *app, resized *pb.App) rolloutPlan {
+	state, described := proto.CloneOf(a.record.Rollout), m.describe(a)
+	had := described.Wanted
+	described.Wanted, described.Deploying, described.Strategy = int(resized.GetInstances()), true, strategy{a, resized}
+	rollout.Handle(state, rollout.Begun[*instance]{App: described, Target: state.Target, Had: had})
+	rollout.Handle(state, rollout.Observed[*instance]{App: described})
+	return rollout.Next(state, described)
 }
 
 // observe tells the rollout of an app about its instances.

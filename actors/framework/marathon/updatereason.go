@@ -122,9 +122,10 @@ func describeTraffic(t *pb.VersionTraffic) string {
 
 // rolloutFailures completes the text of a failed rollout.
 var rolloutFailures = map[pb.RolloutRecord_Reason]string{
-	pb.RolloutRecord_CRASHED:   ", because new instances keep failing",
-	pb.RolloutRecord_NOT_READY: ", because a new instance wasn't ready in time",
-	pb.RolloutRecord_NO_IMAGE:  ", because its image can't be pulled",
+	pb.RolloutRecord_CRASHED:     ", because new instances keep failing",
+	pb.RolloutRecord_NOT_READY:   ", because a new instance wasn't ready in time",
+	pb.RolloutRecord_NO_IMAGE:    ", because its image can't be pulled",
+	pb.RolloutRecord_SCALED_DOWN: ", because the app was scaled down before a new instance was ready",
 }
 
 // explainLeftovers adds the updates that have failed or were interrupted, and the instances that leave their hosts.

@@ -51,7 +51,7 @@ func (o *operation) awaitHealth(part *pb.Part, id string) bool {
 		skip(part, &pb.Failure{Kind: pb.Failure_NEVER_HEALTHY, AppId: id})
 	case rollout.GetFailures() >= Tolerated, rollout.GetAbandoned() > 0:
 		skip(part, crashOf(app, rollout.GetFailures()))
-	case o.hasTimedOut(part):
+	case rollout.GetPhase() == pb.RolloutRecord_FAILED, o.hasTimedOut(part):
 		skip(part, &pb.Failure{Kind: pb.Failure_STALLED, AppId: id})
 	}
 	return false

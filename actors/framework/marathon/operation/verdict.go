@@ -65,9 +65,21 @@ func (o *operation) judge(part *pb.Part) {
 		part.State, part.Failure = pb.Part_PAUSED, nil
 	case open == nil:
 		part.State, part.Failure = pb.Part_SUCCEEDED, nil
-	case o.hasTimedOut(part):
+	case o.hasTimedOut(part), o.isBlocked(open):
 		o.stall(part, open)
 	}
+}
+
+// isBlocked reports whether apps wait for a dependency whose rollout has failed, because its instances don't become ready.
+func (o *operation) isBlocked(open []*pb.Target) bool {
+	var isLate, isAwaited bool
+	for _, t := range open {
+		app := o.cluster.App(t.Id)
+		if r := app.GetRollout(); !r.IsAtGate() && !o.scalesStable(t, app) {
+			isLate, isAwaited = isLate || r.GetReason() == pb.RolloutRecord_NOT_READY, isAwaited || r.GetPhase() == pb.RolloutRecord_PENDING
+		}
+	}
+	return isLate && isAwaited
 }
 
 func (o *operation) isPaused(t *pb.Target) bool {

@@ -96,12 +96,28 @@ func (c *Client) granted(answer *pb.AppsChanged) {
 	asked, before := c.asked, c.possible[0]
 	c.asked, c.possible = nil, asked.after
 	if answer.DeploymentId != "" {
-		c.deployments[answer.DeploymentId] = before.of(asked.changed)
+		c.noteDeployment(answer.DeploymentId, before, asked.changed)
 	}
 	for _, status := range answer.Apps {
 		id := status.GetApp().GetId()
 		c.past[id] = append(c.past[id], past{status.App.GetVersion(), wishOf(status.App)})
 	}
+}
+
+// noteDeployment records what canceling a new deployment restores. It may continue the other apps of the deployments that it replaces.
+func (c *Client) noteDeployment(id string, before wishes, changed []string) {
+	restored := before.of(changed)
+	for _, replaced := range c.sight.deployments {
+		if !slices.ContainsFunc(replaced.Affected(), func(app string) bool { return slices.Contains(changed, app) }) {
+			continue
+		}
+		earlier, isKnown := c.deployments[replaced.GetId()]
+		if !isKnown {
+			return
+		}
+		restored = restored.with(earlier.of(replaced.Affected()).with(nil, changed...))
+	}
+	c.deployments[id] = restored
 }
 
 // HTTP status codes.

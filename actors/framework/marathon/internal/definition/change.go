@@ -25,7 +25,7 @@ type Change struct {
 	Removed   []string
 	// Resumes means that instances of an earlier configuration are replaced, even if the definition stays the same.
 	Resumes bool
-	// ByOperation means that the change is a step of an operation, and not a request to one of Marathon's own routes.
+	// ByOperation means that the change is a step of an operation or comes from a file, and is no request to one of Marathon's own routes.
 	ByOperation bool
 }
 
@@ -33,6 +33,15 @@ type Change struct {
 // deployment.
 func (c Change) Unchanged() bool {
 	return c.Before != nil && c.After != nil && !c.Restart && !c.Resumes && !c.OtherImage && c.Before.GetInstances() == c.After.GetInstances() && SameExceptInstances(c.Before, c.After)
+}
+
+// Defines reports whether the request has fields of a definition, as opposed to only a size, an earlier version, a restart or a deletion.
+func (c Change) Defines() bool {
+	if c.Asked == nil || c.Asked.Kind > pb.AppChange_UPDATE {
+		return false
+	}
+	isDefining := func(field string) bool { return field != "id" && field != "instances" && field != "version" }
+	return slices.ContainsFunc(c.Asked.Fields, isDefining) || c.Asked.Whole && c.Asked.App.GetVersion() == ""
 }
 
 // OnlyScales is like the function onlyScales, for a definition whose service ports and confinement are still open.

@@ -54,7 +54,7 @@ func clearPolicies(a *pb.App) *pb.App {
 		delete(a.Labels, label)
 	}
 	if a.UpgradeStrategy != nil {
-		a.UpgradeStrategy.Canary = nil
+		a.UpgradeStrategy.Canary, a.UpgradeStrategy.MaximumStarts = nil, nil
 	}
 	if IsPod(a) {
 		a.Pod.Priority = nil

@@ -46,22 +46,11 @@ func (s Settings) Complete(c Change, asked *pb.AppChange, role string) *pb.App {
 		rules = max(closedPortRules-1, c.Before.GetRules())
 	}
 	if c.Before != nil && c.Before.GetRules() != rules {
-		if same := s.defineChange(c, asked, role, c.Before.GetRules()); equalDefinitions(c.Before, same) {
+		if same := s.define(c, asked, role, c.Before.GetRules()); equalDefinitions(c.Before, same) {
 			return same
 		}
 	}
-	return s.defineChange(c, asked, role, rules)
-}
-
-// defineChange is like define, and adds the default that depends on the former definition.
-func (s Settings) defineChange(c Change, asked *pb.AppChange, role string, rules int32) *pb.App {
-	after := s.define(c, asked, role, rules)
-	// Two copies of a database would destroy its files. An unchanged app keeps its strategy, because a new one would restart it.
-	hasDefault := asked.Declared && asked.App.GetUpgradeStrategy() == nil
-	if hasDefault && mayOverlapOnHost(after) && (c.Before == nil || !equalDefinitions(c.Before, after)) {
-		after.UpgradeStrategy.MaximumOverCapacity = new(0.0)
-	}
-	return after
+	return s.define(c, asked, role, rules)
 }
 
 // define completes a definition by a version of the rules; see App.rules.

@@ -168,6 +168,9 @@ func validateStrategies(p *refusal.Problems, a *pb.App) {
 	}
 	within("/upgradeStrategy/minimumHealthCapacity", strategy.GetMinimumHealthCapacity())
 	within("/upgradeStrategy/maximumOverCapacity", strategy.GetMaximumOverCapacity())
+	if strategy != nil && strategy.MaximumStarts != nil && *strategy.MaximumStarts < 1 {
+		p.Add("/upgradeStrategy/maximumStarts", "expected 1 or more, not %d", *strategy.MaximumStarts)
+	}
 	if (Resident(a) || slices.ContainsFunc(a.GetContainer().GetVolumes(), IsUnshared)) && strategy.GetMaximumOverCapacity() > 0 {
 		p.Add("/upgradeStrategy/maximumOverCapacity", "expected 0: an instance with persistent volumes must end before the next one can use them")
 	}

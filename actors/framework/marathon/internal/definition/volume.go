@@ -172,19 +172,3 @@ func WritesHostPath(a *pb.App) bool {
 		return path.IsAbs(namedvolume.WrittenHostPath(v.GetHostPath(), v.GetMode()))
 	})
 }
-
-// mayOverlapOnHost reports whether only its upgradeStrategy can keep the old and the new instance of an app from writing to one folder.
-func mayOverlapOnHost(a *pb.App) bool {
-	return WritesHostPath(a) && !IsPod(a) && !a.GetEveryAgent() && !HasMembers(a)
-}
-
-// OverCapacity returns the share of additional instances that an update to a definition may start. Two copies of a database would destroy
-// its files, so an operation starts none for an app that writes to a hostPath and has the default strategy of Marathon's own routes.
-func OverCapacity(a *pb.App, byOperation bool) float64 {
-	strategy := a.GetUpgradeStrategy()
-	isDefault := strategy.GetMinimumHealthCapacity() == 1 && strategy.GetMaximumOverCapacity() == 1
-	if Exclusive(a) || byOperation && isDefault && mayOverlapOnHost(a) {
-		return 0
-	}
-	return strategy.GetMaximumOverCapacity()
-}

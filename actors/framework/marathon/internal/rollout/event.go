@@ -19,7 +19,7 @@ func Handle(r *pb.RolloutRecord, event Event) (changed bool) {
 	return !proto.Equal(before, r)
 }
 
-// Begun means that an app has a new target. If the target only scales the app, the rollout continues in its phase.
+// Begun means that an app has a new target. If the target only scales the app, the rollout continues in its phase, except as in scaleDown.
 type Begun[I Instance] struct {
 	App    App[I]
 	Target *pb.AppVersion
@@ -34,10 +34,16 @@ func (e Begun[I]) apply(r *pb.RolloutRecord) {
 		r.Stable = proto.CloneOf(e.Target)
 	}
 	if previous != nil && previous.Configuration == e.Target.Configuration {
+		if previous.Version != e.Target.Version {
+			r.FormerSize = int32(e.Had)
+		}
+		if e.App.Wanted < e.Had && !e.App.Named && r.Phase != pb.RolloutRecord_COMPLETE && !IsFrozen(r) {
+			e.scaleDown(r)
+		}
 		return
 	}
 	enter(r, pb.RolloutRecord_PROGRESSING)
-	r.Eager, r.Advanced, r.Size = e.Eager, nil, 0
+	r.Eager, r.Advanced, r.Size, r.FormerSize = e.Eager, nil, 0, 0
 	r.Held = slices.DeleteFunc(r.Held, func(slots *pb.Slots) bool { return e.Eager || e.App.Named != (slots.Name != "") })
 	if e.Eager {
 		return
@@ -59,6 +65,33 @@ func (e Begun[I]) apply(r *pb.RolloutRecord) {
 	}
 }
 
+// scaleDown freezes an update whose strategy could stop ready instances at the smaller size. These would pay for the unready slots, and
+// the target would get their files. An eager rollout holds its slots from now on. Observed lets a target continue that works.
+func (e Begun[I]) scaleDown(r *pb.RolloutRecord) {
+	held, ready := countReady(r, e.App.Instances)
+	old := 0
+	for _, count := range held { // any order: this is a sum
+		old += int(count)
+	}
+	if old == 0 || min(old+ready, e.App.Wanted) <= e.App.Strategy.Limits(r.Target.Version, e.App.Wanted).Minimum {
+		return
+	}
+	r.Phase, r.Reason, r.Ready = pb.RolloutRecord_FAILED, pb.RolloutRecord_SCALED_DOWN, int32(ready+e.App.Finished)
+	if r.Eager {
+		r.Eager, r.Size = false, int32(e.App.Wanted)
+		holdFormer(r, e.App)
+	}
+}
+
+// Resumed means that a request asks for the target itself, and not only for a size.
+type Resumed struct{}
+
+func (Resumed) apply(r *pb.RolloutRecord) {
+	if r.Reason == pb.RolloutRecord_SCALED_DOWN {
+		enter(r, pb.RolloutRecord_PROGRESSING)
+	}
+}
+
 // Adopted is the first event for an app that was stored without a rollout. No slot counts as broken, because an update in progress may be
 // the cause of its failure.
 type Adopted[I Instance] struct {
@@ -73,8 +106,7 @@ type Adopted[I Instance] struct {
 func (e Adopted[I]) apply(r *pb.RolloutRecord) {
 	r.Format, r.Stable, r.Target, r.Eager = Format, e.Stable, e.Target, e.Eager
 	if !e.Eager {
-		holdOccupied(r, e.App)
-		r.Held = slices.DeleteFunc(r.Held, func(slots *pb.Slots) bool { return slots.Configuration == r.Target.Configuration })
+		holdFormer(r, e.App)
 	}
 	if enter(r, pb.RolloutRecord_COMPLETE); e.App.Deploying || len(r.Held) > 0 {
 		enter(r, pb.RolloutRecord_PROGRESSING)
@@ -104,7 +136,10 @@ func (e Observed[I]) apply(r *pb.RolloutRecord) {
 	held, ready := countReady(r, app.Instances)
 	working, isStopped := ready+app.Finished, app.Wanted == 0 && !app.Elastic
 	if r.Phase != pb.RolloutRecord_COMPLETE {
-		if working > int(r.Ready) || e.Updated && working > 0 && !app.Elastic {
+		hasDroppedUnready := r.Reason == pb.RolloutRecord_SCALED_DOWN && Count(r.Held)+ready == app.Wanted &&
+			!slices.ContainsFunc(app.Instances, isUnready)
+		lacksNothing := hasDroppedUnready || e.Updated && !app.Elastic
+		if working > int(r.Ready) || working > 0 && lacksNothing {
 			enter(r, pb.RolloutRecord_PROGRESSING)
 		}
 		switch {

@@ -90,6 +90,7 @@ type pool[I Instance] struct {
 	version   string
 	wanted    int
 	limits    Limits
+	starts    int // like Limits.Starts, if that applies
 	instances []I
 	// ready and active count instances against the limits. They begin with those of other pools.
 	ready, active int
@@ -120,6 +121,9 @@ func (p *planner[I]) planCounted() {
 		target.wanted -= Count(held)
 	case !p.advances:
 		target.wanted = min(target.wanted, target.limits.Maximum-Count(held))
+	}
+	if isUpdate(p.state) {
+		target.starts = target.limits.Starts
 	}
 	p.fill(&target, p.state.GetTarget().GetConfiguration())
 	if p.advances && !startsFirst && len(held) > 0 {
@@ -181,6 +185,10 @@ func (p *planner[I]) fill(of *pool[I], configuration string) {
 	missing := of.wanted - len(kept)
 	if of.instances = kept; isBounded {
 		missing = min(missing, of.limits.Maximum-of.active)
+	}
+	if of.starts > 0 {
+		starting := slices.DeleteFunc(slices.Clone(kept), func(i I) bool { return !isUnready(i) })
+		missing = min(missing, of.starts-len(starting))
 	}
 	p.launch("", of.version, missing)
 }

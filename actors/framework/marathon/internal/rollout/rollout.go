@@ -13,6 +13,7 @@
 //   - A failed rollout advances no slot, and added slots get the stable version. It continues when one more instance of the target is ready.
 //   - A slot is broken if it has had no ready instance since the rollout began. It doesn't wait for its turn, because the update may be
 //     its repair.
+//   - A smaller size drops the counted slots without a ready instance first, and advances none; see Begun.
 //
 // An eager rollout holds no slots, as in the original Marathon. Old instances stop in the same order, but each new task has the target.
 package rollout
@@ -38,6 +39,7 @@ type Facts struct {
 	// Slot is empty if the slots are counted.
 	Slot, Version, Configuration string
 	Running, Ready               bool
+	Unreachable                  bool
 	// Stopping means that it ends permanently. Leaving means that it must be replaced, whatever its configuration.
 	Stopping, Leaving bool
 	// Inactive means that it has been unreachable for too long. Suspended means that only its volumes are left.
@@ -45,6 +47,12 @@ type Facts struct {
 }
 
 func (f Facts) isActive() bool { return !f.Inactive && !f.Suspended }
+
+// isUnready reports whether an instance has a task that isn't ready, on a host that can report its progress.
+func isUnready[I Instance](i I) bool {
+	f := i.Facts()
+	return f.isActive() && !f.Ready && !f.Unreachable
+}
 
 // App describes an app at one moment.
 type App[I Instance] struct {
@@ -83,11 +91,39 @@ type Limits struct {
 	Minimum, Maximum int
 	// Strict means that Maximum also applies at other times.
 	Strict bool
+	// Starts limits the new instances that aren't ready yet; 0 means no limit.
+	Starts int
 }
 
 // IsFrozen reports whether a failure keeps the slots from advancing. A missing image doesn't, because the pull itself holds them back.
 func IsFrozen(r *pb.RolloutRecord) bool {
 	return r.GetPhase() == pb.RolloutRecord_FAILED && r.Reason != pb.RolloutRecord_NO_IMAGE && !r.Eager
+}
+
+// IsInterrupted reports whether scaling has left the target without a slot. Only Resumed continues such an update.
+func IsInterrupted(r *pb.RolloutRecord) bool {
+	return r.GetReason() == pb.RolloutRecord_SCALED_DOWN && Count(r.Held) >= int(r.Size)
+}
+
+// HasSize reports whether the surplus instances of an app have ended, and the added ones are ready. It doesn't wait for older instances:
+// one that is unhealthy or fails repeatedly would prevent scaling.
+func HasSize[I Instance](r *pb.RolloutRecord, app App[I]) bool {
+	var count, added, older int
+	for _, i := range app.Instances {
+		f := i.Facts()
+		if !f.isActive() || f.Stopping && f.Unreachable { // It can't report its end, and is killed when it returns.
+			continue
+		}
+		count++
+		switch isAdded := f.Version == r.GetTarget().GetVersion(); {
+		case isAdded && f.Ready:
+			added++
+		case !isAdded && !f.Stopping && !f.Leaving: // It would count twice with its replacement.
+			older++
+		}
+	}
+	// There can be more older instances than before, if an earlier change had not yet stopped them.
+	return count <= app.Wanted && added >= app.Wanted-max(int(r.GetFormerSize()), older)
 }
 
 // Versions returns the former versions that the rollout may still launch.
@@ -123,6 +159,12 @@ func Count(list []*pb.Slots) (count int) {
 // addsStable reports whether added slots get the stable version instead of the target.
 func addsStable(r *pb.RolloutRecord) bool {
 	return r.GetPhase() == pb.RolloutRecord_FAILED && !r.Eager && r.Stable != nil && r.Stable.Configuration != r.Target.Configuration
+}
+
+// isUpdate reports whether the target is replacing a version that has worked, or still has slots.
+func isUpdate(r *pb.RolloutRecord) bool {
+	leavesStable := r.GetStable() != nil && r.Stable.Configuration != r.Target.Configuration
+	return len(r.GetHeld()) > 0 || leavesStable && r.Phase != pb.RolloutRecord_COMPLETE
 }
 
 // find returns the slot with a name or, if the name is empty, the counted slots of a configuration; nil if there are none.

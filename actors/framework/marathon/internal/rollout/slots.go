@@ -29,6 +29,12 @@ func holdOccupied[I Instance](r *pb.RolloutRecord, app App[I]) {
 	}
 }
 
+// holdFormer is like holdOccupied, but leaves out the instances of the target.
+func holdFormer[I Instance](r *pb.RolloutRecord, app App[I]) {
+	holdOccupied(r, app)
+	r.Held = slices.DeleteFunc(r.Held, func(slots *pb.Slots) bool { return slots.Configuration == r.Target.Configuration })
+}
+
 // advance gives the target to one of these slots, preferably to a broken one.
 func advance(r *pb.RolloutRecord, slots *pb.Slots) {
 	if slots.Count, slots.Broken = slots.Count-1, max(0, slots.Broken-1); slots.Name != "" {

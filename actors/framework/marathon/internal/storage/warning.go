@@ -225,7 +225,7 @@ func (v View) overlapEffects(c definition.Change, restarts bool) (effects volume
 	if c.Before.GetInstances() != 1 || c.After.GetInstances() == 0 || !runsOnOneHost(c.After) || v.excludedHost(c) != "" {
 		return nil
 	}
-	over := definition.OverCapacity(c.After, c.ByOperation || c.Asked.GetDeclared()) // The plan of a file is for an operation.
+	over := definition.OverCapacity(c.After, c.HasTroupeDefaults(v.Apps.Get(c.ID).Record))
 	allowsOverlap := over >= 1 || over > 0 && c.After.GetUpgradeStrategy().GetMinimumHealthCapacity() > 0
 	startsFirst := allowsOverlap && !definition.Resident(c.After)
 	before, after := volumesByPath(c.Before), volumesByPath(c.After)
