@@ -3,9 +3,12 @@ package zookeeper
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"time"
+
+	"github.com/go-zookeeper/zk"
 )
 
 // firstPatience is the initial timeout for a server's response to a session request.
@@ -53,6 +56,16 @@ func (h *handshake) Read(into []byte) (int, error) {
 		case err != nil:
 			h.rotation.refused(h.server)
 		}
+	}
+	return n, err
+}
+
+// Write returns the error for a lost connection. The client library passes it to the caller of the request, who would otherwise get the
+// socket's own error, and give up although the session lives.
+func (h *handshake) Write(data []byte) (int, error) {
+	n, err := h.Conn.Write(data)
+	if err != nil {
+		err = fmt.Errorf("%w: %w", zk.ErrConnectionClosed, err)
 	}
 	return n, err
 }
