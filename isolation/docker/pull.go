@@ -49,8 +49,23 @@ func isFull(err error) bool {
 	return err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error())
 }
 
-// provideImage pulls an existing image again only if the task requests it.
+// provideImage also refuses an image that the host can't run, unless the task has chosen its platform.
 func (ct *dockerContainer) provideImage() error {
+	if err := ct.findOrPullImage(); err != nil || ct.parameter("platform") != "" {
+		return err
+	}
+	found, err := ct.inspectImage()
+	if err == nil {
+		err = image.CheckArchitecture(found.Architecture)
+	}
+	if err != nil {
+		return fmt.Errorf("pull image '%s': %w", ct.order.GetContainer().GetDocker().GetImage(), err)
+	}
+	return nil
+}
+
+// findOrPullImage pulls an existing image again only if the task requests it.
+func (ct *dockerContainer) findOrPullImage() error {
 	if hasPushedImage(ct.order) {
 		return ct.pullPushed()
 	}

@@ -40,13 +40,18 @@ func matchesPlatform(d v1.Descriptor) bool {
 // maxNesting limits the depth of indexes in indexes.
 const maxNesting = 4
 
-// imageForPlatform returns the first image of an index that this host can run.
+// imageForPlatform returns the first image of an index that this host can run, or else emulate.
 func imageForPlatform(index v1.ImageIndex, depth int) (v1.Image, error) {
 	manifest, err := index.IndexManifest()
 	if err != nil {
 		return nil, err
 	}
 	at := slices.IndexFunc(manifest.Manifests, func(d v1.Descriptor) bool { return d.Platform == nil || matchesPlatform(d) })
+	if at < 0 {
+		at = slices.IndexFunc(manifest.Manifests, func(d v1.Descriptor) bool {
+			return d.Platform.OS == platform.OS && isEmulated(d.Platform.Architecture)
+		})
+	}
 	if at < 0 {
 		var others []string
 		for _, image := range manifest.Manifests {

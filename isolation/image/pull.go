@@ -75,10 +75,10 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	if len(digests) != len(layers) {
 		return nil, fmt.Errorf("the image has %d layers, but %d digests", len(layers), len(digests))
 	}
-	pulled := newRecord(reference, image, config)
-	if config.Architecture != "" && config.Architecture != platform.Architecture {
-		progress.notify("The image '%s' is for %s, but this host is %s", progress.image, config.Platform(), platform)
+	if err := CheckArchitecture(config.Architecture); err != nil {
+		return nil, err
 	}
+	pulled := newRecord(reference, image, config)
 	progress.of, progress.layers = len(layers), pulled.Layers
 	progress.done.Store(0)
 	stop := progress.report(log)
