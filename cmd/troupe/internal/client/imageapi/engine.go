@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/go-containerregistry/pkg/name"
+
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/messages/text"
@@ -63,7 +65,11 @@ func (e engine) build(ctx context.Context, b Build, log io.Writer, tags ...strin
 	for _, name := range slices.Sorted(maps.Keys(b.Args)) {
 		args = append(args, "--build-arg="+name+"="+b.Args[name])
 	}
-	command := exec.CommandContext(ctx, string(e), slices.Concat(args, b.Options, []string{"--", b.Context})...)
+	options := b.Options
+	if adapted := forPodman(options); !slices.Equal(adapted, options) && e.isPodman(ctx) {
+		options = adapted
+	}
+	command := exec.CommandContext(ctx, string(e), slices.Concat(args, options, []string{"--", b.Context})...)
 	// Podman's default format omits HEALTHCHECK.
 	command.Env = slices.Concat([]string{"BUILDAH_FORMAT=docker"}, os.Environ(), b.Environment)
 	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(b.DockerfileInline), target.Verbatim(log), target.Verbatim(log)
@@ -71,6 +77,32 @@ func (e engine) build(ctx context.Context, b Build, log io.Writer, tags ...strin
 		return fmt.Errorf("%s build failed: %w", e, cmp.Or(context.Cause(ctx), err))
 	}
 	return nil
+}
+
+// isPodman also recognizes the program docker that the package podman-docker installs.
+func (e engine) isPodman(ctx context.Context) bool {
+	version, _ := exec.CommandContext(ctx, string(e), "--version").Output()
+	return bytes.HasPrefix(version, []byte("podman"))
+}
+
+// forPodman replaces the options for BuildKit's cache that Podman refuses. The build can take longer, but has the same result.
+func forPodman(options []string) (adapted []string) {
+	for _, option := range options {
+		switch flag, value, _ := strings.Cut(option, "="); {
+		case flag == "--no-cache-filter":
+			adapted = append(adapted, "--no-cache")
+		case (flag == "--cache-from" || flag == "--cache-to") && !isRepository(value):
+		default:
+			adapted = append(adapted, option)
+		}
+	}
+	return adapted
+}
+
+// isRepository reports whether a cache is a repository without a tag or a type, which is all that Podman accepts.
+func isRepository(cache string) bool {
+	_, err := name.NewRepository(cache)
+	return err == nil && !strings.Contains(cache, "=")
 }
 
 // imageID returns the digest of an image's configuration or, with containerd's image store, of its manifest.
