@@ -161,7 +161,8 @@ func (h *healthCheck) report(ctx actors.Context, e *Executor, t *task, healthy *
 }
 
 func markRetrying(status *mesos.TaskStatus, isRetrying bool) {
-	labels := slices.DeleteFunc(status.GetLabels().GetLabels(), func(label *mesos.Label) bool { return label.GetKey() == local.RetryingLabel })
+	isMark := func(label *mesos.Label) bool { return label.GetKey() == local.RetryingLabel }
+	labels := slices.DeleteFunc(status.GetLabels().GetLabels(), isMark)
 	if isRetrying {
 		labels = append(labels, &mesos.Label{Key: new(local.RetryingLabel), Value: new("true")})
 	}

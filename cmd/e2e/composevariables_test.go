@@ -177,6 +177,6 @@ func TestOverrideOfFormerProject(t *testing.T) {
 	write(t, filepath.Join(s.folder, ".env"), "COMPOSE_FILE=compose.yaml:production.yaml")
 	write(t, filepath.Join(s.folder, "production.yaml"), "services: {web: {user: app}}")
 	p.fails("(?s)production.yaml.*--accept=drop-override:/shop", "apply", file)
-	write(t, filepath.Join(s.folder, "production.yaml"), "services: {web: {stdin_open: true}}")
+	write(t, filepath.Join(s.folder, "production.yaml"), "services: {web: {attach: false}}")
 	p.succeeds("env.MODE +2 → 3", "apply", file)
 }

@@ -136,7 +136,7 @@ func TestComposeDayByDay(t *testing.T) {
 	c.succeeds("^abbb$", "exec", "shop/db", "--", "cat", "/state")
 
 	write(t, filepath.Join(folder, "state"), "edited")
-	c.succeeds(`./state was edited after.*add :ro`, "plan", "--env-file="+settings, "--compose="+file)
+	c.succeeds(`loses what services have written to ./state`, "plan", "--env-file="+settings, "--compose="+file)
 }
 
 // The services and the release step of a Compose project run one digest, which only a pull changes.

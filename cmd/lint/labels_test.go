@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -14,7 +15,10 @@ import (
 // reference are made.
 func TestLabelsAreInTheTable(t *testing.T) {
 	const table = "messages/marathon/labels.go"
-	readByAgents := map[string]string{resources.RulesLabel: "messages/resources/enforcement.go"} // Agents don't import the table.
+	readByAgents := map[string]string{ // Agents don't import the table.
+		resources.RulesLabel:    "messages/resources/enforcement.go",
+		local.CheckRetriesLabel: "messages/local/tasks.go", local.CheckStartIntervalLabel: "messages/local/tasks.go",
+	}
 	ofApps := map[string]bool{}
 	for _, label := range marathon.AppLabels() {
 		ofApps[label.Name] = true

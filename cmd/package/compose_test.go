@@ -36,6 +36,7 @@ var allStacks = []stack{
 	{"blog", 8001, [][2]string{{"/first", "Eve's blog: first"}, {"/second", "Eve's blog: first second"}}},
 	{"jobs", 8002, [][2]string{{"/resize", "RESIZE by 1000:1000"}}},
 	{"tunnel", 8006, [][2]string{{"/cgi-bin/report", "gateway search tunnel.test lo0 172.29.7.9"}}},
+	{"keys", 8007, [][2]string{{"/cgi-bin/process", "console.example.test example.test 300"}, {"/cgi-bin/release", "released"}, {"/cgi-bin/runs", "3"}}},
 }
 
 // stackFiles is an absolute path, because tests that build packages change the directory.

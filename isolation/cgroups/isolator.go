@@ -166,7 +166,7 @@ func (i *isolator) Shape(_ context.Context, launch *container.Launch) error {
 		return err
 	}
 	if _, ok := i.subsystem.(memory); ok {
-		launch.Spec.OOMScoreAdj = uint32(container.OOMScoreAdj(launch.Order))
+		launch.Spec.OOMScoreAdj = container.OOMScoreAdj(launch.Order)
 	}
 	return i.startWatch(id)
 }

@@ -26,13 +26,15 @@ const idleInterval = 10 * time.Minute
 
 // runImageCheck runs the HEALTHCHECK of a container's image once. The executor doesn't know the image, so the result contains the settings
 // for the next run. probe runs a command in the container.
-func runImageCheck(ctx context.Context, order *local.RunCheck, images images, probe func(*local.RunCheck) *local.CheckCompleted) *local.CheckCompleted {
+func runImageCheck(ctx context.Context, order *local.RunCheck, images images,
+	probe func(*local.RunCheck) *local.CheckCompleted) *local.CheckCompleted {
 	check, command, err := images.ImageCheck(ctx, order.GetContainerId())
 	if err != nil {
 		return &local.CheckCompleted{Correlation: order.GetCorrelation(), Error: err.Error()}
 	}
 	if check == nil {
-		return &local.CheckCompleted{Correlation: order.GetCorrelation(), ImageSettings: &local.ImageCheckSettings{IntervalNanos: int64(idleInterval)}}
+		idle := &local.ImageCheckSettings{IntervalNanos: int64(idleInterval)}
+		return &local.CheckCompleted{Correlation: order.GetCorrelation(), ImageSettings: idle}
 	}
 	timed, attempt := withTimes(*check, order.GetCommand().GetArguments()), proto.CloneOf(order)
 	attempt.Probe, attempt.TimeoutNanos = &local.RunCheck_Command{Command: command}, int64(timed.Timeout)

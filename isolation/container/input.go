@@ -7,9 +7,10 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/stdin"
 )
 
-// openInput returns the standard input of the first process: /dev/null, or a pipe to which Containerizer.Input writes.
+// openInput returns the standard input of the first process: /dev/null, or a pipe. Containerizer.Input writes to it, unless it
+// only stays open.
 func (ct *container) openInput() (*os.File, error) {
-	if !stdin.IsPiped(ct.order) {
+	if !stdin.IsPiped(ct.order) && !stdin.StaysOpen(ct.order) {
 		return os.Open(os.DevNull)
 	}
 	reader, writer, err := os.Pipe()
@@ -19,6 +20,10 @@ func (ct *container) openInput() (*os.File, error) {
 	if err != nil {
 		streams{reader, writer}.close()
 		return nil, fmt.Errorf("create pipe for the input: %w", err)
+	}
+	if stdin.StaysOpen(ct.order) { // The process is itself a writer, so its input outlives the agent.
+		defer streams{reader, writer}.close()
+		return os.OpenFile(fmt.Sprint("/proc/self/fd/", reader.Fd()), os.O_RDWR, 0)
 	}
 	ct.pipedInput.Store(&session{input: writer})
 	go func() {

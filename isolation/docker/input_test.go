@@ -26,4 +26,9 @@ func pipedInput(a *agent) {
 	order = a.order("no-reader", "echo end")
 	order.Command.Environment = piped
 	a.expect(order, "end\n")
+
+	// The input that stays open has no end, so the program that reads it has to be killed.
+	order = a.order("open", "exec 3<&0; cat <&3 & sleep 1; kill $! && echo waiting")
+	order.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("TROUPE_STDIN"), Value: new("open")}}}
+	a.expect(order, "waiting\n")
 }

@@ -50,9 +50,7 @@ func (ct *dockerContainer) newRequest() (*client.ContainerCreateOptions, error) 
 	if task := ct.order.GetTaskId().GetValue(); task != "" {
 		r.config.Labels[labelTask] = task
 	}
-	if stdin.IsPiped(ct.order) {
-		r.config.OpenStdin, r.config.StdinOnce = true, true
-	}
+	r.config.OpenStdin, r.config.StdinOnce = stdin.IsPiped(ct.order) || stdin.StaysOpen(ct.order), stdin.IsPiped(ct.order)
 	r.host.Privileged = info.GetDocker().GetPrivileged()
 	r.host.Resources = ct.limitsOf(ct.order.GetResources(), ct.order.GetLimits())
 	r.host.OomScoreAdj = container.OOMScoreAdj(ct.order)

@@ -75,9 +75,11 @@ func TestDockerIsTheOracle(t *testing.T) {
 			"cap-drop=ALL", "cap-add=chown", "read-only=true", "tmpfs=/scratch:size=1m,exec", "tmpfs=/run", "security-opt=no-new-privileges", "pids-limit=50",
 			"hostname=web.example", "add-host=db.example:192.0.2.7", "dns=192.0.2.53", "dns-search=example", "dns-option=ndots:2",
 			"sysctl=net.core.somaxconn=77", "sysctl=kernel.shmmni=99", "ulimit=nofile=512:1000", "shm-size=3m", "stop-signal=TERM",
+			"domainname=lan", "oom-score-adj=321",
 		}},
 		"extended": {"root", host, []string{
 			"cap-add=SYS_ADMIN", "cap-drop=MKNOD", "device=/dev/zero:/dev/extra", "init=true", "entrypoint=/probe", "workdir=/new/folder", "hostname=web.example",
+			"domainname=lan",
 		}},
 		// The probe must not leave files in the host's /dev/shm and /dev/mqueue.
 		"host-namespaces": {"app", host, []string{"pid=host", "ipc=host", "group-add=4242", "group-add=root", "tmpfs=/dev/shm", "tmpfs=/dev/mqueue"}},

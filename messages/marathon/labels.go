@@ -70,6 +70,6 @@ func AppLabels() []AppLabel {
 		{AnonymousVolumesLabel, byCompose + ", or `troupe app run`", "lists the paths at which an app with one instance gets volumes, with colons"},
 		{BuiltImageLabel, byCompose, "contains the key `image` of a service whose image was built instead of pulled"},
 		{SecretsLabel, byCompose, "contains the time of the last change of a secret for which the service was updated, which also selects the values of an uncommitted revision"},
-		{RefilledLabel, byCompose, "lists the generations of the volumes that a release step reads, if they were filled again"},
+		{RefilledLabel, byCompose, "lists the generations of the volumes that were filled again from the project, for the services that need them"},
 	}
 }

@@ -117,7 +117,8 @@ func (m *Marathon) formerFailed(s *framework.Session, i *instance, status *mesos
 		q.delay, q.failures = 0, 0
 	}
 	hasFailed := i.mayHaveRun(status) && !m.lostItsHost(i, status)
-	if status.GetState() == mesos.TaskState_TASK_FINISHED && canFinish(q.version) || hasFailed && int64(q.failures) >= retryLimit(q.version) { // It must not run again.
+	hasFinished := status.GetState() == mesos.TaskState_TASK_FINISHED && canFinish(q.version)
+	if hasFinished || hasFailed && int64(q.failures) >= retryLimit(q.version) { // It must not run again.
 		m.handle(i.app, rollout.Advanced{Slot: i.slot(), Configuration: i.made.configuration, Finished: true})
 	} else if m.config.NoBackoffAfter == 0 || !i.ranFor(s, m.config.NoBackoffAfter) {
 		q.delay, q.failures = nextDelay(q.version, q.delay), q.failures+1

@@ -127,3 +127,14 @@ func TestTaskFieldsExist(t *testing.T) {
 		}
 	}
 }
+
+// A confined task can only make itself a more likely victim when the host runs out of memory.
+func TestOOMScore(t *testing.T) {
+	for score, admitted := range map[string]bool{"500": true, "-1": false} {
+		task := confinedTask()
+		task.Container.Docker.Parameters = append(task.Container.Docker.Parameters, &mesos.Parameter{Key: new("oom-score-adj"), Value: &score})
+		if violations := Check(Request{Task: task}); (violations == nil) != admitted {
+			t.Errorf("%s: got %v", score, violations)
+		}
+	}
+}

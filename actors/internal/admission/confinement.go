@@ -78,8 +78,8 @@ func (f Fields) check(message protoreflect.Message, at string, report func(strin
 
 // parameters are the allowed options of `docker run`. All of them affect only the container's own namespaces.
 var parameters = []string{
-	"add-host", "cap-drop", "dns", "dns-option", "dns-search", "entrypoint", "hostname", "init", "read-only", "shm-size", "stop-signal",
-	"tmpfs", "user", "workdir",
+	"add-host", "cap-drop", "dns", "dns-option", "dns-search", "domainname", "entrypoint", "hostname", "init", "read-only", "shm-size",
+	"stop-signal", "tmpfs", "user", "workdir",
 }
 
 const noNewPrivileges = "no-new-privileges"
@@ -135,6 +135,11 @@ func (c *checker) checkParameters(list []*mesos.Parameter) {
 		suffix, restricts := strings.CutPrefix(value, noNewPrivileges)
 		switch {
 		case slices.Contains(parameters, key):
+		case key == "oom-score-adj":
+			if strings.HasPrefix(value, "-") {
+				c.report(fmt.Sprintf("/container/docker/parameters(%d)", i), fmt.Errorf("a confined task can't have a negative oom-score-adj, "+
+					"because the kernel would kill other tasks instead; %s", Remedy))
+			}
 		case key == "security-opt" && restricts && slices.Contains([]string{"", ":true", "=true"}, suffix):
 		case key == "label" && c.Task.TaskId != nil && value == "MESOS_TASK_ID="+c.Task.TaskId.GetValue(): // Marathon adds it.
 		default:

@@ -35,7 +35,7 @@ func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string)
 	case "":
 		methods = []string{http.MethodGet, http.MethodPut, http.MethodDelete}
 	case "restore":
-		change.Kind = pb.ChangeVolume_RESTORE
+		change.Kind, change.SourceDigest = pb.ChangeVolume_RESTORE, web.Query(r).Get("sourceDigest")
 	case "commit":
 		change.Kind, change.With = pb.ChangeVolume_COMMIT, with
 	case "move":

@@ -32,5 +32,5 @@ func (s *Spec) setOOMScore() error {
 		_, err := dropOOMProtection()
 		return err
 	}
-	return writeFile(oomScoreFile, plain.Uint(uint64(s.OOMScoreAdj)))
+	return writeFile(oomScoreFile, plain.Int(s.OOMScoreAdj))
 }

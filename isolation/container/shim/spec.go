@@ -32,7 +32,7 @@ type Spec struct {
 	Limits []Limit
 	Rights Rights
 	// OOMScoreAdj is the value of /proc/PID/oom_score_adj, or 0 to inherit it unless it is negative.
-	OOMScoreAdj uint32
+	OOMScoreAdj int
 	// Cgroups contains the directories of the container's cgroups.
 	Cgroups []string
 	// Namespaces contains the CLONE_NEW… flags of new namespaces.
@@ -155,11 +155,12 @@ func (s *Spec) code(c *coder) {
 	} {
 		flag(c, value)
 	}
-	for _, value := range []*uint32{&s.UID, &s.GID, &s.OOMScoreAdj, &s.LeaseSeconds} {
+	for _, value := range []*uint32{&s.UID, &s.GID, &s.LeaseSeconds} {
 		number(c, value)
 	}
 	number(c, &s.Namespaces)
 	number(c, &s.StopSignal)
+	number(c, &s.OOMScoreAdj)
 	list(c, &s.Groups, number)
 	list(c, &s.Limits, func(c *coder, l *Limit) {
 		number(c, &l.Resource)

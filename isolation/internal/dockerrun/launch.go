@@ -141,6 +141,9 @@ func (o *Options) Finish(spec *shim.Spec, image Image) error {
 		spec.Sysctls = append(spec.Sysctls, "-net/ipv4/ping_group_range=0 2147483647", "-net/ipv4/ip_unprivileged_port_start=0")
 	}
 	spec.Sysctls = append(spec.Sysctls, o.sysctls...)
+	if o.oomScore != nil {
+		spec.OOMScoreAdj = *o.oomScore
+	}
 	memo, err := json.Marshal(Record{
 		Environment: []byte(strings.Join(spec.Environment, "\x00")), Filter: spec.Rights.Filter,
 		FirstIsInit: spec.FirstIsInit, StopSignal: syscall.Signal(spec.StopSignal), StopsFirstOnly: spec.StopsFirstOnly,

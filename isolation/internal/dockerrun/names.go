@@ -32,6 +32,7 @@ func (o *Options) setNames(spec *shim.Spec) error {
 		}
 		hostname = strings.TrimSpace(string(content))
 	}
+	o.setDomainname(spec, hostname)
 	hosts := strings.Join(o.hosts, "")
 	for _, name := range o.gatewayNames {
 		address, err := o.gateway()
@@ -45,7 +46,7 @@ func (o *Options) setNames(spec *shim.Spec) error {
 		change func(content string) string
 	}{
 		{"hostname", func(string) string { return hostname + "\n" }},
-		{"hosts", func(content string) string { return withNewline(content) + hosts }},
+		{"hosts", func(content string) string { return o.withFullName(withNewline(content), hostname) + hosts }},
 		{"resolv.conf", o.changeResolver},
 	} {
 		if err := o.replaceFile(spec, file.name, file.change); err != nil {
@@ -54,6 +55,23 @@ func (o *Options) setNames(spec *shim.Spec) error {
 	}
 	setDefault(spec, "HOSTNAME", hostname)
 	return nil
+}
+
+// setDomainname gives the container its own UTS namespace, because other containers can have that of its network.
+func (o *Options) setDomainname(spec *shim.Spec, hostname string) {
+	if o.domainname != "" {
+		spec.Enter = slices.DeleteFunc(spec.Enter, func(namespace string) bool { return filepath.Base(namespace) == "uts" })
+		spec.Namespaces |= syscall.CLONE_NEWUTS
+		spec.Hostname, spec.Sysctls = hostname, append(spec.Sysctls, "kernel/domainname="+o.domainname)
+	}
+}
+
+// withFullName adds the name with the domain to the container's lines in /etc/hosts, where `hostname -f` finds it.
+func (o *Options) withFullName(hosts, hostname string) string {
+	if o.domainname == "" || o.usesHostNetwork() {
+		return hosts
+	}
+	return strings.ReplaceAll(hosts, " "+hostname+"\n", " "+hostname+"."+o.domainname+" "+hostname+"\n")
 }
 
 // replaceFile gives the container its own, changed copy of a file in /etc. A volume at this path takes precedence.

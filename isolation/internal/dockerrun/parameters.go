@@ -38,6 +38,8 @@ type Options struct {
 	workdir    string
 	init       bool
 	stopSignal syscall.Signal
+	oomScore   *int
+	domainname string
 
 	addedCapabilities, droppedCapabilities uint64
 	noNewPrivileges, unconfined            bool
@@ -66,25 +68,27 @@ var parameters = map[string]func(o *Options, value string) error{
 	"dns":                (*Options).addNameServer,
 	"dns-option":         func(o *Options, value string) error { return o.addToResolver("options", value) },
 	"dns-search":         func(o *Options, value string) error { return o.addToResolver("search", value) },
+	"domainname":         func(o *Options, value string) error { return setName(&o.domainname, value) },
 	"entrypoint":         func(o *Options, value string) error { o.entrypoint = &value; return nil },
 	"group-add":          func(o *Options, value string) error { o.groups = append(o.groups, value); return nil },
-	"hostname":           (*Options).setHostname,
+	"hostname":           func(o *Options, value string) error { return setName(&o.Hostname, value) },
 	"init":               func(o *Options, value string) error { return setBool(&o.init, value) },
 	"ipc": func(o *Options, value string) error {
 		return setNamespace(&o.hostIPC, value, "", "private", "shareable")
 	},
-	"label":        func(*Options, string) error { return nil }, // Marathon adds one for tools that talk to the engine.
-	"pid":          func(o *Options, value string) error { return setNamespace(&o.hostPID, value, "") },
-	"pids-limit":   (*Options).setPIDsLimit,
-	"read-only":    func(o *Options, value string) error { return setBool(&o.readOnly, value) },
-	"security-opt": (*Options).addSecurityOption,
-	"shm-size":     (*Options).setShmSize,
-	"stop-signal":  func(o *Options, value string) (err error) { o.stopSignal, err = parseSignal(value); return err },
-	"sysctl":       (*Options).addSysctl,
-	"tmpfs":        (*Options).addTmpfs,
-	"ulimit":       (*Options).addLimit,
-	"user":         func(o *Options, value string) error { o.user = value; return nil },
-	"workdir":      func(o *Options, value string) error { o.workdir = value; return requireAbsolute(value) },
+	"label":         func(*Options, string) error { return nil }, // Marathon adds one for tools that talk to the engine.
+	"oom-score-adj": (*Options).setOOMScore,
+	"pid":           func(o *Options, value string) error { return setNamespace(&o.hostPID, value, "") },
+	"pids-limit":    (*Options).setPIDsLimit,
+	"read-only":     func(o *Options, value string) error { return setBool(&o.readOnly, value) },
+	"security-opt":  (*Options).addSecurityOption,
+	"shm-size":      (*Options).setShmSize,
+	"stop-signal":   func(o *Options, value string) (err error) { o.stopSignal, err = parseSignal(value); return err },
+	"sysctl":        (*Options).addSysctl,
+	"tmpfs":         (*Options).addTmpfs,
+	"ulimit":        (*Options).addLimit,
+	"user":          func(o *Options, value string) error { o.user = value; return nil },
+	"workdir":       func(o *Options, value string) error { o.workdir = value; return requireAbsolute(value) },
 }
 
 // ErrNeedsEngine is the error for settings that only a Docker engine supports.
@@ -136,9 +140,9 @@ func isWord(text string) bool {
 	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' })
 }
 
-func (o *Options) setHostname(value string) error {
+func setName(option *string, value string) error {
 	const longest = 64 // HOST_NAME_MAX
-	if o.Hostname = value; !isWord(value) || len(value) > longest {
+	if *option = value; !isWord(value) || len(value) > longest {
 		return fmt.Errorf("expected a name of at most %d characters without spaces", longest)
 	}
 	return nil
@@ -206,6 +210,15 @@ func (o *Options) addSecurityOption(value string) error {
 	default:
 		return ErrNeedsEngine
 	}
+	return nil
+}
+
+func (o *Options) setOOMScore(value string) error {
+	score, err := strconv.Atoi(value)
+	if err != nil || score < -1000 || score > 1000 {
+		return errors.New("expected a number from -1000 to 1000")
+	}
+	o.oomScore = &score
 	return nil
 }
 

@@ -31,6 +31,8 @@ func TestInvalidParameters(t *testing.T) {
 		"device=fuse":                    "expected HOST_PATH",
 		"device=/dev/a:/dev/b:x":         "expected HOST_PATH",
 		"dns=example.org":                "expected an IP address",
+		"domainname=a b":                 "expected a name",
+		"oom-score-adj=1001":             "from -1000 to 1000",
 		"hostname=":                      "expected a name",
 		"init=perhaps":                   "expected true or false",
 		"pids-limit=many":                "expected a number",

@@ -59,6 +59,9 @@ say "cgroup pids" "$(first /sys/fs/cgroup/pids.max /sys/fs/cgroup/pids/pids.max)
 say "other cgroups" "$(find /sys/fs/cgroup -name memory.stat -o -name pids.max | wc -l)"
 
 case $name in "$HOST_NAME") say hostname "of the host" ;; *.example) say hostname "$name" ;; *) say hostname generated ;; esac
+say domainname "$(cat /proc/sys/kernel/domainname)"
+try "/etc/hosts has the full name" grep -qw "$name.lan" /etc/hosts
+say "has the given OOM score" "$(grep -c 321 /proc/self/oom_score_adj)"
 try "/etc/hostname has the name" test "$(cat /etc/hostname)" = "$name"
 try "/etc/hosts has the name" grep -qw "$name" /etc/hosts
 for host in localhost ip6-localhost db.example; do say "address of $host" "$(grep -E "\s$host(\s|$)" /etc/hosts | awk '{print $1}' | sort -u)"; done

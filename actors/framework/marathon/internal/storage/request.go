@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -116,6 +117,9 @@ func (t Turn) addGeneration(msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused
 	if len(msg.Host) > confine.MaxName {
 		return nil, refusal.Invalid("host: expected the name or ID of an agent, not a text of %d bytes", len(msg.Host))
 	}
+	if len(msg.SourceDigest) > 2*sha256.Size {
+		return nil, refusal.Invalid("sourceDigest: expected a SHA-256 in hexadecimal, not a text of %d bytes", len(msg.SourceDigest))
+	}
 	if err := t.checkMaster(); err != nil {
 		return nil, refusal.Invalid("%v", err)
 	}
@@ -152,6 +156,7 @@ func (t Turn) addGeneration(msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused
 		}
 	}
 	g.Host, g.Restored, g.FormerWriter = host, !msg.Empty, t.ledger.LastWriter(current)
+	g.SourceDigest = cmp.Or(msg.SourceDigest, g.SourceDigest)
 	if g.Confirmed = t.isConfirmed(name, msg); g.Restored {
 		g.Origin = t.originOfRestore(name)
 	}

@@ -14,6 +14,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -43,6 +44,9 @@ func (v View) Status(now time.Time, g *pb.VolumeRecord, users map[string][]App) 
 		Id: v.ledger.ID(g), Name: g.Name, Generation: g.Generation, State: v.ledger.State(g), Available: v.ledger.Available(g),
 		Host: g.Host, AgentId: g.AgentId, PersistenceId: g.Id, Size: g.Disk.GetSize(), CreatedAt: g.Since, Problem: v.problemOf(g), Restored: g.Restored,
 		Used: g.Used, Lost: g.Lost,
+	}
+	if v.Rights.Level(appid.Parent(g.Name)) >= rights.Deployer { // With the digest, a viewer could guess the content.
+		status.SourceDigest = g.SourceDigest
 	}
 	describeMember(status, g, users[g.Name])
 	if used := g.Seen.GetLastUse(); used != 0 {

@@ -96,7 +96,7 @@ func (t Turn) Load(g *pb.VolumeRecord) {
 func (t Turn) newVolume(name, role string, state pb.VolumeRecord_State, disk *pb.PersistentVolume) *pb.VolumeRecord {
 	g := &pb.VolumeRecord{Name: name, State: state, Role: definition.VolumeRole(role), Disk: proto.CloneOf(disk), Since: values.TimeText(t.Session.Now())}
 	g.Disk.Name, g.Disk.Shared, g.Disk.NoCopy, g.Disk.Backup = nil, nil, nil, nil
-	g.Requested = t.ledger.Current(name).GetRequested()
+	g.Requested, g.SourceDigest = t.ledger.Current(name).GetRequested(), t.ledger.Current(name).GetSourceDigest()
 	t.ledger.New(ledgerEffects{t}, g)
 	return g
 }

@@ -35,7 +35,8 @@ func setDefaultRetries(def *pb.App, task *mesos.TaskInfo) {
 	check := ordered.First(def.GetHealthChecks(), definition.IsPerformedByExecutor)
 	isTest := def.IsComposeService() && check.GetProtocol() == "COMMAND" && check.GetMaxConsecutiveFailures() == 0
 	if isTest && def.Labels[local.CheckRetriesLabel] == "" {
-		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), &mesos.Label{Key: new(local.CheckRetriesLabel), Value: new("3")})}
+		label := &mesos.Label{Key: new(local.CheckRetriesLabel), Value: new("3")}
+		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), label)}
 	}
 }
 

@@ -33,6 +33,7 @@ type Volume struct {
 	MemberOf      string      `json:"memberOf,omitempty"`
 	MemberName    string      `json:"memberName,omitempty"`
 	Move          *VolumeMove `json:"move,omitempty"`
+	SourceDigest  string      `json:"sourceDigest,omitempty"`
 }
 
 // VolumeMove is the present move of a volume, or the last one if it has failed.
@@ -76,6 +77,8 @@ type VolumeSettings struct {
 	Empty bool   `json:"empty"`
 	// Only for the volumes of members.
 	WholeSet bool `json:"wholeSet,omitempty"`
+	// SourceDigest identifies the file of a Compose project that fills it. It is sent in the query, which earlier versions ignore.
+	SourceDigest string `json:"-"`
 }
 
 // Volumes returns all generations of the named volumes.
@@ -115,7 +118,7 @@ func (c Client) UseVolume(ctx context.Context, id, host string, generation int) 
 
 // BeginRestore adds a generation to a volume on which no task runs.
 func (c Client) BeginRestore(ctx context.Context, name string, settings VolumeSettings) (Volume, error) {
-	return c.callVolume(ctx, http.MethodPost, name, "::restore", settings)
+	return c.callVolume(ctx, http.MethodPost, name, "::restore?sourceDigest="+settings.SourceDigest, settings)
 }
 
 // CommitRestore makes a generation of BeginRestore the current one.
@@ -125,7 +128,7 @@ func (c Client) CommitRestore(ctx context.Context, id string) (Volume, error) {
 
 // BeginOnlineRestore adds a generation to a volume while its apps run.
 func (c Client) BeginOnlineRestore(ctx context.Context, name string, settings VolumeSettings) (Volume, error) {
-	return c.callVolume(ctx, http.MethodPost, name, "::restore?online=true", settings)
+	return c.callVolume(ctx, http.MethodPost, name, "::restore?online=true&sourceDigest="+settings.SourceDigest, settings)
 }
 
 // CommitOnlineRestore stops the instances that use the volumes of some new generations. Call it again after they have stopped, to make all

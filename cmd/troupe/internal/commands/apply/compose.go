@@ -268,7 +268,7 @@ func (c composeCluster) Volumes(ctx context.Context) (found []compose.Volume, er
 	for _, v := range all {
 		found = append(found, compose.Volume{
 			ID: v.ID, Name: v.Name, Generation: v.Generation, Current: v.IsCurrent(), Deleting: v.State == "deleting", Restored: v.Restored,
-			Host: v.Host, AgentID: v.AgentID, Apps: v.Apps, CreatedAt: v.CreatedAt, LastUsedAt: v.LastUsedAt,
+			Host: v.Host, AgentID: v.AgentID, Apps: v.Apps, CreatedAt: v.CreatedAt, LastUsedAt: v.LastUsedAt, SourceDigest: v.SourceDigest,
 		})
 	}
 	return found, err

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
+	"github.com/troupe-project/troupe/messages/consequence"
 )
 
 // This file plans and makes the changes that a Compose project needs in addition to its apps: it creates volumes, and fills them from
@@ -35,7 +36,14 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 	volumes, err := p.project.PlanVolumes(ctx, composeCluster{planner: p})
 	for _, volume := range volumes {
 		p.project.newVolumes[volume.Name] = volume
-		changes = append(changes, change{Kind: filledVolume, ID: volume.Name, Action: create, Note: volume.Note, Warnings: volume.Warnings})
+		c := change{Kind: filledVolume, ID: volume.Name, Action: create, Note: volume.Note, Warnings: volume.Warnings}
+		if volume.Replaces != "" {
+			c.Action = modify
+		}
+		if volume.Loss != "" {
+			c.warn(consequence.LeaveData, "", volume.Loss)
+		}
+		changes = append(changes, c)
 	}
 	return changes, withRefusalStatus(err)
 }
@@ -58,6 +66,9 @@ func (p planner) applyData(ctx context.Context, out io.Writer, changes []change)
 
 func (p planner) fillVolume(ctx context.Context, name string) error {
 	marathon, cluster, volume := marathonapi.Of(p.marathon.Service), composeCluster{planner: p}, p.project.newVolumes[name]
+	if volume.Replaces != "" {
+		return p.replaceFile(ctx, volume)
+	}
 	existing, err := cluster.Volumes(ctx)
 	if err != nil {
 		return err
@@ -78,19 +89,27 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		}
 		return nil
 	}
-	settings := marathonapi.VolumeSettings{Size: int64(volume.Size)}
+	settings := marathonapi.VolumeSettings{Size: int64(volume.Size), SourceDigest: compose.DigestOf(volume.Folder)}
 	if settings.Host, err = p.project.HostOf(ctx, cluster, name, existing); err != nil {
 		return err
 	}
+	return withArchive(volume.Folder, func(archive io.Reader) error {
+		_, err := volumes.RestoreArchive(ctx, marathon, name, settings, archive)
+		return err
+	})
+}
+
+// withArchive calls send with the archive of a file or folder.
+func withArchive(path string, send func(archive io.Reader) error) error {
 	archive, writer := io.Pipe()
 	defer archive.Close()
 	written := make(chan error, 1)
 	go func() {
-		err := writeArchive(writer, volume.Folder)
+		err := writeArchive(writer, path)
 		written <- err
 		writer.CloseWithError(err)
 	}()
-	_, err = volumes.RestoreArchive(ctx, marathon, name, settings, archive)
+	err := send(archive)
 	select {
 	case cause := <-written:
 		if errors.Is(cause, errStillWritten) { // The error of the transfer would blame the agent.

@@ -51,6 +51,8 @@ type Volume struct {
 	Host, AgentID               string
 	Apps                        []string
 	CreatedAt, LastUsedAt       string // in RFC 3339
+	// SourceDigest is that of the project's file that has filled it; empty if it is unknown.
+	SourceDigest string
 }
 
 // Agents describes the active agents. A zero value in a field means that it is unknown.
@@ -64,6 +66,8 @@ type Agents struct {
 type Cluster interface {
 	// Volumes returns all generations of the named volumes.
 	Volumes(ctx context.Context) ([]Volume, error)
+	// ReadFile describes the only file in a volume.
+	ReadFile(ctx context.Context, volume string) (StoredFile, error)
 	// Hosts returns the hosts of an app's instances, by agent ID.
 	Hosts(ctx context.Context, id string) (map[string]string, error)
 	// OutdatedDefinition returns the definition of an instance that an update of an app hasn't replaced yet; nil if there is none.

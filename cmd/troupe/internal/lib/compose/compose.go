@@ -21,7 +21,7 @@
 //	Load         files.go finds the files, load.go runs Compose's loader, and variables.go finds the confidential variables
 //	Translate    keys.go refuses keys, content.go and volumenames.go choose volumes, and service.go and jobs.go convert each service
 //	Adapt        adapt.go
-//	PlanVolumes  newvolumes.go and folders.go
+//	PlanVolumes  newvolumes.go, folders.go and editedfiles.go
 package compose
 
 import (

@@ -241,11 +241,14 @@ func (s *composeService) mountPointsIn(folder string) (points []content.MountPoi
 	return points
 }
 
-// mountConfig mounts the file of a config. Only a configuration file can have its own mode.
-func (s *composeService) mountConfig(key, source, target string, mode *types.FileMode) {
-	if _, err := content.List(source); err == nil && s.checkFiles(source) != nil && *mode&0o555 == 0o444 && !s.options.Importing {
+// mountConfig mounts the file of a config. Only a configuration file can have its own mode and owner.
+func (s *composeService) mountConfig(key, source, target string, access object) {
+	if _, err := content.List(source); err == nil && s.checkFiles(source) != nil && access["permissions"] == readableByAll && !s.options.Importing {
+		if access["owner"] != nil {
+			s.remark(key, "%s belongs to root, because it is large or binary; all users can read it", s.relative(source))
+		}
 		s.mountImage(key, source, target)
 	} else {
-		s.mountFile(key, source, target, mode)
+		s.mountFile(key, source, target, access)
 	}
 }

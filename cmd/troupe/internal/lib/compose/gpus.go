@@ -57,6 +57,12 @@ func (s *composeService) gpuRequests() (requests []gpuRequest) {
 			s.without(key, "only GPUs of Nvidia can be requested; list the files of other devices in devices")
 			return
 		}
+		for _, capability := range []string{"graphics", "display"} {
+			if slices.Contains(device.Capabilities, capability) {
+				s.without(key, "the capability %s has no equivalent; containers get the driver's files for computing and video, "+
+					"but not those for OpenGL, Vulkan and displays", capability)
+			}
+		}
 		requests = append(requests, gpuRequest{key, int(device.Count), device.IDs})
 	}
 	for i, device := range s.Gpus {

@@ -22,7 +22,7 @@ const jobSettings = `command: [a]; entrypoint: [a]; environment: {A: b}; user: a
 	hostname: a; links: [web]; extra_hosts: ["a=10.0.0.1"]; dns: [10.0.0.1]; dns_opt: [rotate]; dns_search: [a]; expose: [80]; ports: ["80:80"]
 	volumes: ["data:/a"]; secrets: [key]; configs: [motd]; deploy: {mode: global}; deploy: {mode: global-job}
 	deploy: {replicas: 2}; deploy: {labels: {a: b}}; deploy: {update_config: {order: stop-first}}; deploy: {resources: {limits: {pids: 9}}}
-	restart: on-failure; deploy: {restart_policy: {condition: on-failure}}
+	domainname: a; oom_score_adj: 1; stdin_open: true; restart: on-failure; deploy: {restart_policy: {condition: on-failure}}
 	deploy: {restart_policy: {delay: 5s}}; deploy: {placement: {constraints: [node.hostname==a]}}
 	deploy: {placement: {preferences: [{spread: node.labels.a}]}}; deploy: {placement: {max_replicas_per_node: 1}}`
 

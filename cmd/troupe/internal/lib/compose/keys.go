@@ -22,6 +22,7 @@ const mappedKeys = `
 	~build.tags ~build.extra_hosts.** ~build.shm_size ~build.ulimits.** ~build.ssh.** ~build.additional_contexts.** ~build.secrets.**
 	~pull_policy ~restart ~scale ~stop_grace_period ~stop_signal ~depends_on ~depends_on.*.condition ~depends_on.*.required
 	~healthcheck ~healthcheck.disable ~healthcheck.test ~healthcheck.interval ~healthcheck.timeout ~healthcheck.start_period
+	~healthcheck.retries ~healthcheck.start_interval ~stdin_open ~oom_score_adj ~domainname ~deploy.restart_policy.max_attempts
 	~cap_add ~cap_drop ~privileged ~security_opt ~read_only ~group_add ~pid ~ipc ~devices ~devices.source ~devices.target
 	~devices.permissions ~device_cgroup_rules ~sysctls.** ~ulimits.** ~shm_size ~tmpfs
 	~cpus ~cpuset ~cpu_quota ~cpu_period ~mem_limit ~mem_reservation ~pids_limit
@@ -33,6 +34,7 @@ const mappedKeys = `
 	~volumes ~volumes.type ~volumes.source ~volumes.target ~volumes.read_only ~volumes.bind ~volumes.bind.propagation ~volumes.volume
 	~volumes.volume.nocopy ~volumes.volume.subpath ~volumes.tmpfs ~volumes.tmpfs.size ~volumes.tmpfs.mode
 	~secrets ~secrets.source ~secrets.target ~secrets.mode ~configs ~configs.source ~configs.target ~configs.mode
+	~secrets.uid ~secrets.gid ~configs.uid ~configs.gid
 	~deploy ~deploy.mode ~deploy.replicas ~deploy.labels.** ~deploy.update_config ~deploy.update_config.order
 	~deploy.update_config.parallelism ~deploy.resources ~deploy.resources.limits ~deploy.resources.limits.cpus
 	~deploy.resources.limits.memory ~deploy.resources.limits.pids ~deploy.resources.reservations ~deploy.resources.reservations.cpus
@@ -47,15 +49,13 @@ const mappedKeys = `
 
 // ineffectiveKeys are accepted and have no effect. docs/reference/compose.md lists them.
 const ineffectiveKeys = `
-	version ~build.isolation ~build.provenance ~build.sbom ~develop.** ~annotations.** ~attach ~stdin_open ~isolation ~logging.** ~pull_refresh_after
-	~cpu_count ~cpu_percent ~cpu_shares ~memswap_limit ~mem_swappiness ~oom_score_adj ~domainname ~external_links
-	~depends_on.*.restart ~healthcheck.retries ~healthcheck.start_interval ~ports.name ~ports.mode ~ports.app_protocol
+	version ~build.isolation ~build.provenance ~build.sbom ~develop.** ~annotations.** ~attach ~isolation ~logging.** ~pull_refresh_after
+	~cpu_count ~cpu_percent ~cpu_shares ~memswap_limit ~mem_swappiness ~external_links
+	~depends_on.*.restart ~ports.name ~ports.mode ~ports.app_protocol
 	~networks.*.priority ~networks.*.gw_priority ~networks.*.ipv6_address ~networks.*.driver_opts.**
 	~volumes.consistency ~volumes.bind.create_host_path ~volumes.bind.selinux ~volumes.volume.labels.**
-	~secrets.uid ~secrets.gid ~configs.uid ~configs.gid
 	~deploy.endpoint_mode ~deploy.rollback_config.** ~deploy.update_config.delay ~deploy.update_config.failure_action
-	~deploy.update_config.monitor ~deploy.update_config.max_failure_ratio ~deploy.restart_policy.max_attempts
-	~deploy.restart_policy.window
+	~deploy.update_config.monitor ~deploy.update_config.max_failure_ratio ~deploy.restart_policy.window
 	networks.*.attachable networks.*.labels.** networks.*.ipam.driver networks.*.ipam.options.** networks.*.ipam.config.aux_addresses.**
 	networks.*.enable_ipv4 networks.*.enable_ipv6 networks.*.driver_opts.**
 	volumes.*.labels.** secrets.*.labels.** configs.*.labels.**`

@@ -17,7 +17,7 @@ import (
 
 // This file plans the volumes that must exist before the apps are deployed.
 
-// NewVolume is a named volume to create before the apps are deployed.
+// NewVolume is a named volume to create, or to fill again, before the apps are deployed.
 type NewVolume struct {
 	Name string // absolute
 	Size int    // in MB; 0: not limited
@@ -27,6 +27,9 @@ type NewVolume struct {
 
 	// Folder is the file or folder on this machine that fills it. See HostOf for its host.
 	Folder string
+	// Replaces is the digest of the file that the volume has now; empty if the volume is new. Loss describes the data that the user must
+	// agree to give up; empty if there is none.
+	Replaces, Loss string
 	// These fields describe an anchor, which has no folder and stays empty. It keeps the services that mount HostPath on the agent AgentID,
 	// which runs on Host.
 	HostPath, AgentID, Host string
@@ -34,8 +37,8 @@ type NewVolume struct {
 	ForJob bool
 }
 
-// PlanVolumes returns the volumes to create. It warns if a folder has changed after it has filled its volume. It also labels the release
-// steps that must run again because their volume was refilled.
+// PlanVolumes returns the volumes to create or to fill again. It warns if a folder has changed after it has filled its volume. It also
+// labels the release steps that must run again because their volume was refilled.
 func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []NewVolume, err error) {
 	if len(p.folderUses)+len(p.external)+len(p.anchors)+len(p.Jobs) == 0 {
 		return nil, nil
@@ -65,7 +68,9 @@ func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []N
 	p.labelSteps(existing)
 	for _, volume := range existing {
 		if _, isOfFolder := p.folderUses[volume.ID]; isOfFolder {
-			err = errors.Join(err, p.checkFolder(volume))
+			replaced, refused := p.checkFile(ctx, cluster, volume)
+			planned, err = append(planned, replaced...), errors.Join(err, refused)
+			p.labelFileUsers(volume, replaced != nil)
 		}
 	}
 	for _, name := range sortedKeys(p.folders) {

@@ -30,7 +30,7 @@ func TestPrivateFilesOfProject(t *testing.T) {
 		{0, 0, 0o600, `volumes: ["./certs:/certs:ro"]`, "{}", copied},
 		{999, 999, 0o600, `volumes: ["./certs:/certs:ro"], scale: 2`, "{}", copied},
 		{999, 999, 0o600, `volumes: ["./certs:/certs:ro"]`, stored, copied},
-		{999, 999, 0o600, `secrets: [key]`, "{}", "mount that file with :ro instead"},
+		{999, 999, 0o600, `secrets: [key]`, "{}", "set uid, gid and mode"},
 		{999, 999, 0o644, `volumes: ["./certs:/certs:ro"]`, "{}", ""},
 	} {
 		folder := filepath.Join(t.TempDir(), "shop")

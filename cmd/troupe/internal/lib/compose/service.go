@@ -15,11 +15,15 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/cmd/internal/document"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 )
 
 // unsetVariable lists the variables of the image that the agent omits.
 const unsetVariable = "TROUPE_UNSET_VARIABLES"
+
+// inputVariable selects the standard input of a task.
+const inputVariable = "TROUPE_STDIN"
 
 // composeService is a service that is converted to an app.
 type composeService struct {
@@ -218,6 +222,9 @@ func (s *composeService) setEnvironment() {
 	if unset != nil && !s.hasFormerRules(s.Name) {
 		env[unsetVariable] = strings.Join(unset, ",")
 	}
+	if s.StdinOpen && !s.Tty && !isScheduled(s.ServiceConfig) { // A terminal stays open anyway, and a run must end.
+		env[inputVariable] = "open"
+	}
 	for _, some := range []types.Labels{s.Labels, s.deploy.Labels} {
 		for name, value := range some {
 			labels[name] = value
@@ -235,6 +242,10 @@ func (s *composeService) setParameters() {
 		s.parameter("workdir", path.Join("/", s.WorkingDir))
 	}
 	s.parameter("stop-signal", s.StopSignal)
+	s.parameter("domainname", s.DomainName)
+	if s.OomScoreAdj != 0 {
+		s.parameter("oom-score-adj", fmt.Sprint(s.OomScoreAdj))
+	}
 	s.parameter("cap-add", s.CapAdd...)
 	s.parameter("cap-drop", s.CapDrop...)
 	s.parameter("device-cgroup-rule", s.DeviceCgroupRules...)
@@ -290,7 +301,7 @@ func (s *composeService) setHealthCheck() {
 	given := cmp.Or(s.HealthCheck, &types.HealthCheckConfig{})
 	check := object{"protocol": "IMAGE", "maxConsecutiveFailures": 0}
 	switch test := given.Test; {
-	case given.Disable, len(test) > 0 && test[0] == "NONE":
+	case given.Disable, s.isRelease(), len(test) > 0 && test[0] == "NONE":
 		return
 	case len(test) > 1:
 		maps.Copy(check, object{"protocol": "COMMAND", "delaySeconds": 0, "gracePeriodSeconds": 0, "intervalSeconds": 30, "timeoutSeconds": 30})
@@ -304,6 +315,13 @@ func (s *composeService) setHealthCheck() {
 		}
 	}
 	s.app["healthChecks"] = []any{check}
+	// A test has three retries without the label, so the same number in the file replaces no instances of earlier versions.
+	if retries := *cmp.Or(given.Retries, new(uint64)); retries > 0 && (retries != 3 || check["command"] == nil) {
+		s.setLabel(local.CheckRetriesLabel, fmt.Sprint(retries))
+	}
+	if given.StartInterval != nil && *given.StartInterval > 0 {
+		s.setLabel(local.CheckStartIntervalLabel, given.StartInterval.String())
+	}
 }
 
 func (s *composeService) setDependencies() {
@@ -344,16 +362,23 @@ func (p *Project) hasDependent(name string, matches func(types.ServiceDependency
 // defaultRetries limits the attempts of a release step with the policy on-failure. They take more than a minute.
 const defaultRetries = 10
 
+// restartPolicy returns the condition for restarts, and their maximum number; 0 if the file has none.
+func (s *composeService) restartPolicy(policy *types.RestartPolicy) (condition string, retries uint64) {
+	condition, limit, _ := strings.Cut(cmp.Or(policy.Condition, s.Restart), ":")
+	retries, _ = strconv.ParseUint(limit, 10, 64)
+	return condition, min(*cmp.Or(policy.MaxAttempts, &retries), math.MaxUint8)
+}
+
+// isRelease reports whether the service is a release step.
+func (s *composeService) isRelease() bool {
+	return s.isAwaited(s.Name) || s.deploy.Mode == "replicated-job" && s.GetScale() > 0
+}
+
 // setRelease makes the service a release step.
 func (s *composeService) setRelease(policy *types.RestartPolicy) {
 	s.app["instances"], s.app["release"] = 0, object{}
-	delete(s.app, "healthChecks")
-	if restart, limit, _ := strings.Cut(cmp.Or(policy.Condition, s.Restart), ":"); restart == "on-failure" {
-		retries, _ := strconv.ParseUint(limit, 10, 64)
-		if policy.MaxAttempts != nil {
-			retries = *policy.MaxAttempts
-		}
-		s.setLabel(marathon.RetriesLabel, fmt.Sprint(min(cmp.Or(retries, defaultRetries), math.MaxUint8)))
+	if restart, retries := s.restartPolicy(policy); restart == "on-failure" {
+		s.setLabel(marathon.RetriesLabel, fmt.Sprint(cmp.Or(retries, defaultRetries)))
 	}
 	if s.isAwaited(s.Name) && !s.hasDependent(s.Name, func(d types.ServiceDependency) bool { return isCompletion(d) && d.Required }) {
 		s.setLabel(marathon.OptionalLabel, "true")
@@ -366,7 +391,7 @@ func (s *composeService) setInstances() {
 		s.app["backoffSeconds"] = wholeSeconds(policy.Delay)
 	}
 	switch mode := s.deploy.Mode; {
-	case s.isAwaited(s.Name), mode == "replicated-job" && s.GetScale() > 0:
+	case s.isRelease():
 		s.setRelease(policy)
 		return
 	case mode == "global":
@@ -376,7 +401,7 @@ func (s *composeService) setInstances() {
 	default:
 		s.without("deploy.mode", "mode %s has no equivalent", mode)
 	}
-	restart, _, _ := strings.Cut(cmp.Or(policy.Condition, s.Restart), ":")
+	restart, retries := s.restartPolicy(policy)
 	switch {
 	case !slices.Contains([]string{"", "no", "none", "on-failure"}, restart), restart == "" && s.deploy.RestartPolicy != nil: // The default condition is any.
 	case isGlobal(s.ServiceConfig):
@@ -390,6 +415,8 @@ func (s *composeService) setInstances() {
 	default:
 		if s.setLabel(marathon.RestartLabel, "on-failure"); restart == "no" || restart == "none" {
 			s.setLabel(marathon.RetriesLabel, "0")
+		} else if retries > 0 {
+			s.setLabel(marathon.RetriesLabel, fmt.Sprint(retries))
 		}
 	}
 }

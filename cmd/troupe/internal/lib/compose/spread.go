@@ -13,8 +13,8 @@ import (
 
 // Swarm creates a named volume on each host that needs it. Here, a name means one volume on one host, and members have their own ones.
 
-// checkSpreadVolume refuses a global service with a named volume, as Marathon would in its own terms. It warns of replicas that don't all
-// fit on the host of their volume.
+// checkSpreadVolume refuses a global service with a named volume, as Marathon would in its own terms. It notes replicas that share the host
+// of their volume, and warns if they don't all fit there.
 func (p *Project) checkSpreadVolume(one App) error {
 	volume, replicas, perHost := firstNamedVolume(one.Fields), document.Instances(one.Fields), replicasPerHost(one.Fields)
 	switch before := p.existing.Apps[one.ID]; {
@@ -26,6 +26,9 @@ func (p *Project) checkSpreadVolume(one App) error {
 	case perHost > 0 && perHost < replicas:
 		p.warnOnce(fmt.Sprintf("%s: only %d of the %d replicas of %s can start, because its volume %s exists on only one host. Give each replica its own "+
 			"volume: %s", one.place(), perHost, replicas, one.ID, volume, membersAdvice(one, "`replicas` and `max_replicas_per_node`", replicas)))
+	case (replicas > 1 || one.Fields["autoscale"] != nil) && p.anchors[appid.Under(p.Group, volume)] == nil:
+		p.note(one.place(), "all replicas of %s run on the host of its volume %s, and stop if that host fails; to spread them, keep these files in S3 or on NFS "+
+			"(docs/guide/data.md)", one.ID, volume)
 	}
 	return nil
 }

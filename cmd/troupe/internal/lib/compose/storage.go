@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // This file converts the volumes, configuration files and secrets of a service. Paths of the project don't exist on the
@@ -264,6 +266,10 @@ func (s *composeService) fill(key, name, folder string, at types.ServiceVolumeCo
 		return
 	}
 	s.folders[name] = folder
+	if !s.options.Importing && !at.ReadOnly && !isFolder(folder) {
+		s.remark(key, "%s becomes the volume %s, because the service can write to it; if it only reads the file, add :ro", s.relative(folder), name)
+		return
+	}
 	if !s.options.Importing {
 		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of it have no effect%s", s.relative(folder), name, s.explainVolume(folder))
 		return
@@ -382,47 +388,60 @@ func (s *composeService) isCovered(target, folder string) bool {
 }
 
 // mountFile adds a configuration file, or all files in a folder.
-func (s *composeService) mountFile(key, source, target string, mode *types.FileMode) {
+func (s *composeService) mountFile(key, source, target string, access object) {
 	if err := s.checkFiles(source); err != nil {
 		s.without(key, "%v", err)
 		return
 	}
-	s.mountReadOnly(target, mode, object{"file": s.relative(source)})
+	s.mountReadOnly(target, access, object{"file": s.relative(source)})
 }
 
-func (s *composeService) mountReadOnly(target string, mode *types.FileMode, fields object) {
-	if fields["containerPath"] = target; mode != nil {
-		fields["permissions"] = fmt.Sprintf("%04o", uint32(*mode)&0o555)
+// mountReadOnly adds a file with the fields for its source and its access.
+func (s *composeService) mountReadOnly(target string, access, source object) {
+	source["containerPath"] = target
+	maps.Copy(source, access)
+	add(s.container, "volumes", source)
+}
+
+// readableByAll is the default mode of configs and secrets.
+const readableByAll = "0444"
+
+// accessOf returns the fields for the mode and the owner of a config or secret. As with Docker, a missing user or group is root.
+func (s *composeService) accessOf(key string, reference types.FileReferenceConfig) object {
+	access := object{"permissions": readableByAll}
+	if reference.Mode != nil {
+		access["permissions"] = fmt.Sprintf("%04o", uint32(*reference.Mode)&0o555)
 	}
-	add(s.container, "volumes", fields)
-}
-
-// setFiles converts configs and secrets. Their files belong to root, so all users can read them if the service names
-// another owner.
-func (s *composeService) setFiles() {
-	modeOf := func(reference types.FileReferenceConfig) *types.FileMode {
-		if reference.Mode == nil || reference.UID != "" || reference.GID != "" {
-			return new(*cmp.Or(reference.Mode, new(types.FileMode)) | 0o444)
+	if reference.UID != "" || reference.GID != "" {
+		owner := cmp.Or(reference.UID, "0") + ":" + cmp.Or(reference.GID, "0")
+		if _, err := secrets.ParseOwner(owner); err != nil {
+			s.invalid(key, "expected numbers for uid and gid, not %s", owner)
 		}
-		return reference.Mode
+		access["owner"] = owner
 	}
+	return access
+}
+
+// setFiles converts configs and secrets.
+func (s *composeService) setFiles() {
 	for i, reference := range s.Configs {
 		config, target := s.model.Configs[reference.Source], path.Join("/", cmp.Or(reference.Target, reference.Source))
-		if mode := modeOf(types.FileReferenceConfig(reference)); config.File != "" {
-			s.mountConfig(fmt.Sprint("configs.", i), config.File, target, mode)
+		if access := s.accessOf(fmt.Sprint("configs.", i), types.FileReferenceConfig(reference)); config.File != "" {
+			s.mountConfig(fmt.Sprint("configs.", i), config.File, target, access)
 		} else if _, isSet := s.model.Environment[config.Environment]; config.Environment != "" && !isSet && config.Content == "" {
 			s.without(fmt.Sprint("configs.", i), "config %s: the variable %s is not set", reference.Source, config.Environment)
 		} else if !config.External {
-			s.mountReadOnly(target, mode, object{"content": config.Content})
+			s.mountReadOnly(target, access, object{"content": config.Content})
 		}
 	}
 	for i, reference := range s.Secrets {
-		if file := s.model.Secrets[reference.Source].File; file != "" && s.hasOwnedFile(file) {
-			s.remark(fmt.Sprint("secrets.", i), "the secret %s doesn't keep the owner and mode of %s; if the program requires them, mount that file with :ro instead",
+		access := s.accessOf(fmt.Sprint("secrets.", i), types.FileReferenceConfig(reference))
+		if file := s.model.Secrets[reference.Source].File; file != "" && access["owner"] == nil && s.hasOwnedFile(file) {
+			s.remark(fmt.Sprint("secrets.", i), "the secret %s doesn't keep the owner and mode of %s; if the program requires them, set uid, gid and mode",
 				reference.Source, s.relative(file))
 		}
 		s.addSecret(reference.Source, s.readSecret(fmt.Sprint("secrets.", i), reference.Source))
-		s.mountReadOnly(secretTarget(reference), modeOf(types.FileReferenceConfig(reference)), object{"secret": reference.Source})
+		s.mountReadOnly(secretTarget(reference), access, object{"secret": reference.Source})
 	}
 	s.readDomainSecrets("labels", s.Labels)
 	if s.Deploy != nil {
