@@ -25,11 +25,20 @@ func (s *Session) WatchRevisions() {
 	}
 }
 
+// ReportStep passes the result of a due step to the step's publisher, after the changes of this turn are durable. The master ignores it
+// unless the framework is a service.
+func (s *Session) ReportStep(step *references.Step) {
+	w := &s.framework.revisions
+	w.taken, w.due = append(w.taken, step), true
+}
+
 // revisionWatch keeps one request at the master, which responds after a change.
 type revisionWatch struct {
 	used, due          bool
 	sequence, received uint64
 	timer              actors.Timer
+	// taken contains the steps that each request reports, until the master responds.
+	taken []*references.Step
 }
 
 const (
@@ -45,7 +54,9 @@ func (f *Framework) watchRevisions(ctx actors.Context) {
 		return
 	}
 	w.due, w.sequence = false, w.sequence+1
-	f.send(ctx, f.link.master, &wire.WatchRevisions{FrameworkId: f.info.Id.Value, Sequence: new(w.sequence), Received: new(w.received)})
+	f.send(ctx, f.link.master, &wire.WatchRevisions{
+		FrameworkId: f.info.Id.Value, Sequence: new(w.sequence), Received: new(w.received), Taken: w.taken,
+	})
 	w.wait(ctx, revisionsRenewal)
 }
 
@@ -67,7 +78,7 @@ func (f *Framework) revisionsChanged(ctx actors.Context, msg *wire.RevisionsChan
 		w.wait(ctx, revisionsPause)
 		return
 	}
-	w.received, w.due = w.sequence, true
+	w.received, w.due, w.taken = w.sequence, true, nil
 	if scheduler, ok := f.scheduler.(Revising); ok {
 		scheduler.Revised(f.session(ctx), msg.Projects, msg.GetComplete())
 	}

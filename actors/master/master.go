@@ -10,6 +10,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -35,6 +36,8 @@ type Master struct {
 	// revisionWatchers is indexed by the ID of the framework. hasNewRevisions means that one may need a response in this turn.
 	revisionWatchers ordered.Map[string, *revisionWatcher]
 	hasNewRevisions  bool
+	// stepResults contains the results of the published steps, by their IDs.
+	stepResults ordered.Map[string, *references.StepResult]
 
 	// Invariant: an agent's ID is in at most one of these four collections, and also in transitions during a write to
 	// the registry. An agent becomes unreachable or gone only after that write has succeeded.
@@ -235,6 +238,8 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.publishReferences(ctx, caller{pid: ctx.Sender()}, msg)
 	case *local.HandlePublishReferences:
 		m.publishReferences(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
+	case *local.StepTaken:
+		m.noteResult(msg.Step)
 	case *wire.WatchRevisions:
 		m.watchRevisions(ctx, caller{pid: ctx.Sender()}, msg)
 	case *local.HandleWatchRevisions:

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -60,10 +59,7 @@ func (m *Master) registryClient(w http.ResponseWriter, r *http.Request) bool {
 
 func (m *Master) distribution(w http.ResponseWriter, r *http.Request) {
 	caller := imagestore.Caller{Principal: access.Name(r), Levels: access.Rights(r), CheckTag: func(name string) (int, string) {
-		if refusal, is := errors.AsType[*web.Refusal](m.workloads.MayChange(r, exposure.Image, name)); is {
-			return refusal.Status, refusal.Text
-		}
-		return 0, ""
+		return statusAndText(m.workloads.MayChange(r, exposure.Image, name))
 	}}
 	if !imagestore.NeedsLeader(r) || m.ready(w, r) {
 		m.config.Images.ServeUser(w, r, caller, m.workloads)

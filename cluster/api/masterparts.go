@@ -33,6 +33,7 @@ type parts struct {
 	instances *instances.Server
 	terminals *terminal.Server
 	logins    *login.Server
+	tagSteps  tagSteps
 }
 
 // connectParts creates the parts, each after those that it uses.
@@ -69,7 +70,7 @@ func (m *Master) connectParts() {
 		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked,
 		Versions:   c.Versions,
 		KindByName: m.services.KindByName, Firewalls: m.firewalls, Leads: m.leads, Ready: m.ready, NameMasters: m.nameMasters, Principal: c.Principal, BodyLimit: c.BodyLimit,
-		Published: m.secrets.CommitRevisions,
+		Published: m.published,
 	}
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}

@@ -40,7 +40,7 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("", "apply", file("trap 'sleep 1; echo job >>/out/report; exit' TERM; echo started; sleep 999 & wait", schedule))
 	p.succeeds("", "job", "run", "shop_report")
 	p.await("started", "job", "logs", "shop_report")
-	p.succeeds("(?s)becomes the app /shop/report.*job shop_report: removed.*app /shop/report: running", "apply", file("echo app >>/out/report; sleep 999", ""),
+	p.succeeds("(?s)becomes the app /shop/report.*app /shop/report: running.*job shop_report: removed", "apply", file("echo app >>/out/report; sleep 999", ""),
 		"--accept=second-writer:/shop/pages")
 	p.await("^nightly\n(job\n)?app\n$", "exec", "shop/report", "--", "cat", "/out/report")
 	p.succeeds("(?s)becomes the job shop_report.*app /shop/report: removed.*job shop_report: created", "apply", file("sleep 999", schedule))

@@ -240,6 +240,8 @@ type killer struct {
 	request string
 	// server is killed with the command. It can be nil.
 	server *daemon
+	// env contains further variables of the command.
+	env []string
 
 	mu      sync.Mutex
 	command *exec.Cmd
@@ -256,6 +258,7 @@ func (k *killer) run(t *testing.T, c *sharedCluster, folder, line string) result
 	var stdout, stderr bytes.Buffer
 	command := exec.Command(binary, strings.Fields(line)...)
 	command.Env = append(os.Environ(), "MESOS_MASTER="+master.Listener.Addr().String(), "MARATHON_URL="+marathon.URL)
+	command.Env = append(command.Env, k.env...)
 	if c.chronos != nil {
 		chronos := k.serve(c.chronos)
 		defer chronos.Close()

@@ -32,10 +32,10 @@ func TestInterruptedPurge(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the purge waits for the app", func() error {
-		return errorUnless(strings.Contains(output.String(), "waiting for the deployment"), output)
+		return errorUnless(strings.Contains(output.String(), "waiting for the "), output)
 	})
 	command.Process.Signal(os.Interrupt)
-	if err := command.Wait(); err == nil || !strings.Contains(output.String(), "The jobs, volumes, secrets and images of /shop still exist; run the command again") {
+	if err := command.Wait(); err == nil || !strings.Contains(output.String(), "The volumes, secrets and images of /shop still exist; run the command again") {
 		t.Fatalf("the interrupted purge: %v\n%s", err, output)
 	}
 	c.succeeds("/shop/data", "volume", "list")

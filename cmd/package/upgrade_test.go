@@ -32,10 +32,12 @@ func TestUpgradeFromRelease(t *testing.T) {
 	a.first.enter(upgrading, "troupe backup cluster.backup") // goBack would otherwise restore the apps that only watch the upgrade.
 	a.runFormerApps()
 	a.duringFailedUpdate(func() {
-		ports := a.watchPorts()
-		defer ports.stopProbing()
-		a.upgrade(ports)
-		ports.finish()
+		a.duringFailedRevision(func() {
+			ports := a.watchPorts()
+			defer ports.stopProbing()
+			a.upgrade(ports)
+			ports.finish()
+		})
 	})
 	a.keepFormerPorts()
 	a.checkPasswordUsers()
@@ -169,6 +171,44 @@ func (a *upgradedApplication) duringFailedUpdate(upgrade func()) {
 	a.first.Await("[ $(" + processes + " | grep -cvx " + stopped + ") = 2 ]")
 	a.first.MustRun(apply("corrected") + " && troupe app delete steady")
 	a.expectedProblems = publishedPorts
+}
+
+// duringFailedRevision lets a revision of the release fail, and calls upgrade. The revision stays open, and holds back its job. The
+// current version then rolls the project back, applies a corrected file, and deletes the project with its job.
+func (a *upgradedApplication) duringFailedRevision(upgrade func()) {
+	apply := func(build string) string {
+		return `echo '{"name": "steady-shop", "services": {
+			"web": {"image": "busybox", "command": ["sh", "-c", "[ ` + build + ` != bad ] && exec sleep 4545"],
+				"healthcheck": {"test": ["CMD-SHELL", "[ ` + build + ` != bad ]"], "interval": "1s"}},
+			"report": {"image": "busybox", "command": ["echo", "report-` + build + `"], "x-troupe": {"schedule": "0 0 29 2 *"}}}}' > /tmp/steady.yaml &&
+			troupe apply --compose=/tmp/steady.yaml`
+	}
+	awaitJob := func(build string) { a.first.Await("troupe job list -o json | grep report-" + build) }
+	awaitRevision := func(number int, result string) {
+		a.first.Await(fmt.Sprintf("troupe app versions --group steady-shop | grep -E '^%d +[^ ]+ +%s '", number, result))
+	}
+	instances := func() (all string) {
+		for _, h := range a.hosts {
+			all += h.MustRun("hostname; pgrep --full '^sleep 4545' || true")
+		}
+		return all
+	}
+	a.first.MustRun(apply("good"))
+	before := instances()
+	if output, status, err := a.first.Run(apply("bad")); err != nil || status != 6 {
+		a.t.Fatalf("the failing revision: status %d, %v: %s", status, err, output)
+	}
+	upgrade()
+	awaitRevision(2, "failed")
+	awaitJob("good")
+	a.first.MustRun("troupe app rollback --group steady-shop --yes")
+	awaitRevision(3, "current")
+	if after := instances(); after != before {
+		a.t.Errorf("the working instance was the process\n%sand is\n%s", before, after)
+	}
+	a.first.MustRun(apply("corrected"))
+	awaitJob("corrected")
+	a.first.MustRun("troupe app delete --group steady-shop | grep 'job steady-shop_report: deleted'")
 }
 
 // everydayCommands takes an app, a secret and a job from their creation to their removal. It ends at the first wrong result.

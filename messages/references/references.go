@@ -19,7 +19,7 @@ const KeyPrefix = "reference/"
 func (d *Definition) IsEmpty() bool {
 	images := len(d.GetImages()) + len(d.GetCachedImages()) + len(d.GetEarlierVersions())
 	data := len(d.GetVolumes()) + len(d.GetHostPaths())
-	return images+data+len(d.GetSecrets())+len(d.GetPrepared()) == 0 && d.GetSet() == nil && d.GetRevision() == nil
+	return images+data+len(d.GetSecrets())+len(d.GetPrepared())+len(d.GetSteps()) == 0 && d.GetSet() == nil && d.GetRevision() == nil
 }
 
 // AllImages returns the images of a definition and of its earlier versions.

@@ -45,6 +45,7 @@ var Features = []Feature{
 	{7, "OOM scores without a Docker engine", "container.docker.parameters.key=oom-score-adj", PreferredAgents},
 	SplitRecords,
 	PausedJobs,
+	OperationSteps,
 	HostPathSnapshots,
 	DeclinedSnapshots,
 	{7, "limits of simultaneous starts", "upgradeStrategy.maximumStarts", Servers},
@@ -56,6 +57,9 @@ var SplitRecords = Feature{7, "separate entries for versions and files", "", Ser
 
 // PausedJobs are the jobs of a stopped group, which an earlier instance of Chronos would run.
 var PausedJobs = Feature{7, "paused jobs", "", Servers}
+
+// OperationSteps are the changes of jobs and tags in an operation, which earlier servers would drop.
+var OperationSteps = Feature{7, "steps of operations", "", Servers}
 
 // HostPathSnapshots are those that an earlier master would take for the snapshots of a volume, which more users may restore.
 var HostPathSnapshots = Feature{7, "snapshots of host paths", "", Servers | Agents}

@@ -35,7 +35,9 @@ import (
 	marathonpb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -69,6 +71,10 @@ type Chronos struct {
 	// learning: its active runs are not known yet.
 	takenOver int64
 	learning  bool
+
+	// taken contains the published steps that it has taken, by ID. unreported contains the IDs of those whose results are still to be sent.
+	taken      ordered.Map[string, *references.Step]
+	unreported ordered.Map[string, bool]
 
 	network  membership.Link
 	demands  framework.Demands
@@ -155,6 +161,9 @@ func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscrib
 // Receive handles API requests and the scheduler's own timers.
 func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 	if versions, ok := msg.(*local.ClusterVersions); ok {
+		if version.OperationSteps.Check(versions) == nil {
+			s.WatchRevisions()
+		}
 		if c.versions = versions; c.restored && c.levels.Len() > 0 {
 			c.more, c.changed = true, true // Declined offers can suit now, and quotas may have changed.
 			c.settle(s)
@@ -245,6 +254,7 @@ func (c *Chronos) settle(s *framework.Session) {
 		}
 	}
 	c.journal.Write(s)
+	c.reportSteps(s)
 	c.network.Send(s)
 	c.volumes.link.Send(s, c.claimVolumes)
 	c.setTimer(s)

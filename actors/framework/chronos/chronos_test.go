@@ -380,6 +380,10 @@ func (w *world) see(effects actortest.Effects) {
 			w.synced(msg)
 		case *wire.WatchRevisions:
 			w.watch = msg
+			for _, step := range msg.Taken {
+				result := step.Result
+				fmt.Fprintf(&w.out, "took %s: refusal %q, jobs %v, overridden %t\n", step.Id, result.Refusal, result.Jobs, result.Overridden)
+			}
 		case *pb.RevisionPrepared:
 			fmt.Fprintln(&w.out, len(msg.Changes), "changes, skipped", msg.Skipped)
 		case *pb.RevisionFound:

@@ -22,7 +22,8 @@ import (
 )
 
 // The jobs of a Compose project change with its revision. A client prepares them, and Chronos applies them when the master reports the
-// commit. They stay for rollbacks while the master lists the revision.
+// commit. They stay for rollbacks while the master lists the revision. The jobs of other files are prepared in the same way, and each
+// changes with a step; see step.go.
 
 const (
 	keyRevision    = "chronos/revision"
@@ -45,6 +46,7 @@ func noSuchRevision(group string) *pb.Refused {
 func (c *Chronos) prepareRevision(s *framework.Session, msg *pb.PrepareRevision) proto.Message {
 	r := &pb.RevisionRecord{
 		Format: revisionFormat, Group: msg.Group, Key: msg.Key, Jobs: slices.Clone(msg.Jobs), Remove: msg.Remove, Author: c.caller, Unlisted: s.Now().UnixMilli(),
+		ForSteps: msg.ForSteps,
 	}
 	prepared := &pb.RevisionPrepared{}
 	if msg.Restores != "" {
@@ -78,7 +80,11 @@ func putOf(job *pb.Job) *pb.PutJob { return &pb.PutJob{Job: job, Dependent: len(
 
 func (c *Chronos) admitRevision(s *framework.Session, r *pb.RevisionRecord) (refused *pb.Refused) {
 	unsupported := version.CheckMaster(c.versions, "revisions of projects")
-	switch err := references.CheckRevision(r.Group, r.Key); {
+	check := references.CheckRevision
+	if r.ForSteps {
+		check = references.CheckStepKey
+	}
+	switch err := check(r.Group, r.Key); {
 	case err != nil:
 		return refuse("%v", err)
 	case unsupported != nil && len(c.versions.GetServers()) > 0:
@@ -87,7 +93,7 @@ func (c *Chronos) admitRevision(s *framework.Session, r *pb.RevisionRecord) (ref
 		return refuse("the revision of %s with the key %s has already started", r.Group, r.Key)
 	}
 	for _, job := range r.Jobs {
-		if job.Group() != r.Group {
+		if job.Group() != r.Group && !r.ForSteps {
 			return refuse("job '%s' is not in the group %s of the revision", job.Name, r.Group)
 		}
 		refused = cmp.Or(refused, c.authorize(putOf(job)))
@@ -206,6 +212,7 @@ func (c *Chronos) Revised(s *framework.Session, projects []*references.Project, 
 		}
 		c.forgetRevisions(group, func(r *pb.RevisionRecord) bool { return isObsolete(s, r, project) })
 	}
+	c.takeSteps(s, projects, complete)
 	c.settle(s)
 }
 
@@ -225,6 +232,9 @@ func (c *Chronos) forgetRevisions(group string, matches func(*pb.RevisionRecord)
 }
 
 func isObsolete(s *framework.Session, r *pb.RevisionRecord, project *references.Project) bool {
+	if r.ForSteps { // No later revision replaces it.
+		project = nil
+	}
 	return r.Unlisted != 0 && project.IsObsolete(r.Key, s.Now().Sub(time.UnixMilli(r.Unlisted)))
 }
 
@@ -244,35 +254,45 @@ func (c *Chronos) followRevision(s *framework.Session, r *pb.RevisionRecord, lis
 	c.keepRevision(r)
 }
 
-// commit changes the jobs with the permissions of the author. The preparation has checked the versions of the servers.
+// commit changes the jobs of a revision.
 func (c *Chronos) commit(s *framework.Session, r *pb.RevisionRecord) {
-	versions := c.versions
-	c.caller, c.versions, r.Refusals = r.Author, nil, map[string]string{}
-	change := func(name string, request proto.Message, handle func() *pb.Refused) {
+	r.Refusals = map[string]string{}
+	change := func(name string, job *pb.Job) {
 		if slices.Contains(r.Overridden, name) {
 			return
 		}
-		refused := c.authorize(request)
-		if refused == nil {
-			refused = handle()
-		}
-		if refused != nil {
+		if refused := c.changePrepared(s, r, name, job); refused != nil {
 			r.Refusals[name] = refused.Message
 		}
 	}
 	for _, job := range r.Jobs {
-		if j := c.jobs[job.Name]; j == nil || !proto.Equal(definitionOf(authorizedPart(j.record)), job) {
-			put := putOf(proto.CloneOf(job))
-			put.Job.Confined = new(job.GetConfined()) // The preparation has decided this.
-			change(job.Name, put, func() *pb.Refused { return c.putJob(s, put) })
-		}
+		change(job.Name, job)
 	}
 	for _, name := range r.Remove {
-		if request := (&pb.DeleteJob{Name: name}); c.jobs[name] != nil {
-			change(name, request, func() *pb.Refused { return c.deleteJob(s, request) })
+		change(name, nil)
+	}
+	r.Committed, r.Author = true, nil
+}
+
+// changePrepared gives a job its prepared definition, or removes it if that is nil. It has the permissions of the author. The preparation
+// has checked the versions of the servers.
+func (c *Chronos) changePrepared(s *framework.Session, r *pb.RevisionRecord, name string, job *pb.Job) (refused *pb.Refused) {
+	versions := c.versions
+	c.caller, c.versions = r.Author, nil
+	switch j, removal := c.jobs[name], (&pb.DeleteJob{Name: name}); {
+	case job == nil && j != nil:
+		if refused = c.authorize(removal); refused == nil {
+			refused = c.deleteJob(s, removal)
+		}
+	case job != nil && (j == nil || !proto.Equal(definitionOf(authorizedPart(j.record)), job)):
+		put := putOf(proto.CloneOf(job))
+		put.Job.Confined = new(job.GetConfined()) // The preparation has decided this.
+		if refused = c.authorize(put); refused == nil {
+			refused = c.putJob(s, put)
 		}
 	}
-	c.caller, c.versions, r.Committed, r.Author = nil, versions, true, nil
+	c.caller, c.versions = nil, versions
+	return refused
 }
 
 // overriding handles the request for a single job, and keeps prepared revisions from undoing it. A job that is only disabled or enabled

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
@@ -20,7 +21,8 @@ func revisionKey(number string) string { return "2026-01-01T00:00:0" + number + 
 
 // runRevisions runs these commands for the group /shop:
 //
-//	prepare N [restores=N] [force] [remove=NAME]   prepares the jobs in the input
+//	prepare N [restores=N] [force] [remove=NAME]   prepares the jobs in the input; with the key k instead of N, for steps
+//	steps                                          the master's complete list of steps, in text format
 //	revised [N=open|committed]…                    the master's complete list
 //	revision N                                     prints the state of a revision
 //	commands                                       prints the stored jobs
@@ -29,6 +31,9 @@ func (w *world) runRevisions(d *datadriven.TestData) bool {
 	switch d.Cmd {
 	case "prepare":
 		request := &pb.PrepareRevision{Group: "/shop", Key: revisionKey(d.CmdArgs[0].Key), Force: d.HasArg("force")}
+		if d.CmdArgs[0].Key == "k" {
+			request.Key, request.ForSteps = "k", true
+		}
 		if d.MaybeScanArgs(w.t, "remove", &request.Remove); d.MaybeScanArgs(w.t, "restores", &request.Restores) {
 			request.Restores = revisionKey(request.Restores)
 		}
@@ -45,6 +50,16 @@ func (w *world) runRevisions(d *datadriven.TestData) bool {
 		project := &references.Project{Group: "/shop"}
 		for _, arg := range d.CmdArgs {
 			project.Revisions = append(project.Revisions, &references.Revision{Key: revisionKey(arg.Key), Number: uint32(arg.Key[0] - '0'), Committed: arg.Vals[0] == "committed"})
+		}
+		w.receive(master, &wire.RevisionsChanged{Sequence: w.watch.Sequence, Complete: new(true), Projects: []*references.Project{project}})
+	case "steps":
+		project := &references.Project{Group: "/shop"}
+		for line := range strings.Lines(d.Input) {
+			step := &references.Step{}
+			if err := prototext.Unmarshal([]byte(`group: "/shop" `+line), step); err != nil {
+				d.Fatalf(w.t, "%v", err)
+			}
+			project.Steps = append(project.Steps, step)
 		}
 		w.receive(master, &wire.RevisionsChanged{Sequence: w.watch.Sequence, Complete: new(true), Projects: []*references.Project{project}})
 	case "revision":

@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -40,8 +39,18 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 		return
 	}
 	revised, op, refused := m.newOperation(s, msg)
-	hasOnlyRevision := revised != nil && len(op.GetParts()) == 0
-	if refused == nil && !hasOnlyRevision {
+	if refused == nil {
+		op.Steps, refused = m.stepsOf(msg)
+	}
+	isDeletion := msg.Kind == pb.StartOperation_DELETE
+	for earlier := range m.operations.open.Values() {
+		if refused == nil && isDeletion && operation.RepeatsDeletion(earlier, op) {
+			m.answerWithOperations(s, earlier)
+			return
+		}
+	}
+	endsAtOnce := (revised != nil || isDeletion) && len(op.GetParts())+len(op.GetSteps()) == 0
+	if refused == nil && !endsAtOnce {
 		refused = m.makeRoomFor(op)
 	}
 	if refused != nil {
@@ -49,8 +58,9 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 		return
 	}
 	op.Id = s.NewID()
+	m.nameSteps(s, op)
 	m.advanceOperation(s, op)
-	if refused := onlyRefusal(op); refused != nil {
+	if refused := operation.OnlyRefusal(op); refused != nil {
 		m.refuseChange(s, groupOf(msg.Changes), refused)
 		return
 	}
@@ -59,8 +69,14 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 			m.keepOperation(earlier)
 		}
 	}
-	if !hasOnlyRevision {
+	if !endsAtOnce {
 		m.keepOperation(op)
+	}
+	if len(op.Steps) > 0 {
+		s.WatchRevisions()
+	}
+	if isDeletion {
+		m.forgetGroup(op.Request.Group)
 	}
 	if revised != nil {
 		m.startRevision(s, revised, op)
@@ -82,6 +98,12 @@ func (m *Marathon) checkOperation(s *framework.Session, msg *pb.StartOperation) 
 func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*pb.Revision, *pb.Operation, *pb.Refused) {
 	if msg.Revision != nil {
 		return m.newRevision(s, msg)
+	}
+	if msg.Kind == pb.StartOperation_DELETE {
+		var refused *pb.Refused
+		if msg, refused = m.listDeleted(msg); refused != nil {
+			return nil, nil, refused
+		}
 	}
 	planned, refused := m.planOperation(s, msg)
 	if refused != nil {
@@ -117,26 +139,17 @@ func (m *Marathon) planOperation(s *framework.Session, msg *pb.StartOperation) (
 	return plan.Changes, m.refusePlan(msg.Acceptance, plan, msg.Remove)
 }
 
-// onlyRefusal returns the refusal of an operation's first part if all other parts were skipped; nil otherwise. Such an operation has
-// changed nothing, so it isn't stored.
-func onlyRefusal(op *pb.Operation) *pb.Refused {
-	if len(op.Parts) == 0 || slices.ContainsFunc(op.Parts[1:], func(part *pb.Part) bool { return part.State != pb.Part_SKIPPED }) {
-		return nil
-	}
-	return op.Parts[0].Refusal
-}
-
 // makeRoomFor refuses an operation if the open operations of its group have reached their limits. Otherwise, it forgets the ended
 // operations that exceed the limits.
 func (m *Marathon) makeRoomFor(op *pb.Operation) *pb.Refused {
-	ids := operation.Apps(op)
-	if len(ids) == 0 {
+	groups := operation.Groups(op)
+	if len(groups) == 0 {
 		return refusal.Invalid("The operation has no apps")
 	}
-	for _, share := range m.rights().Shares(rights.Deployer, appid.Parent(ids[0])) {
+	for _, share := range m.rights().Shares(rights.Deployer, groups[0]) {
 		count, size := 1, proto.Size(op)
 		fits := func(other *pb.Operation) bool {
-			if share.Contains(operation.Apps(other)[0]) {
+			if share.Contains(operation.Groups(other)[0]) {
 				count, size = count+1, size+proto.Size(other)
 				return count <= share.Limit(maxOperations) && size <= share.Limit(maxOperationBytes)
 			}
@@ -177,6 +190,8 @@ func (m *Marathon) takeStep(s *framework.Session, step operation.Step) (begun *p
 	switch {
 	case step.Change != nil:
 		begun, refused = m.deployStep(s, step)
+	case step.Group != nil:
+		refused = m.setDependencies(s, step.Group)
 	case step.Promote != nil:
 		if refused = m.authorize(step.Promote); refused == nil {
 			begun, refused = m.promoteOnRequest(s, step.Promote)
@@ -235,6 +250,9 @@ func (m *Marathon) checkRestrictionsStay(changes []definition.Change) *pb.Refuse
 
 func (m *Marathon) keepOperation(op *pb.Operation) {
 	m.indexOperation(op)
+	if m.referToSteps(op, false); slices.ContainsFunc(op.Steps, operation.IsDue) {
+		m.projects.storing = append(m.projects.storing, pendingCommit{operation: op.Id})
+	}
 	m.records.Keep(keyOperation+op.Id, op)
 	m.watches.wake(keyOperation+op.Id, 0)
 }
@@ -261,6 +279,9 @@ func (m *Marathon) restoreOperation(s *framework.Session, op *pb.Operation) erro
 	}
 	operation.Reload(op, s.Now())
 	m.indexOperation(op)
+	if m.referToSteps(op, true); slices.ContainsFunc(op.Steps, operation.IsOpenStep) {
+		s.WatchRevisions()
+	}
 	m.watches.wake(keyOperation+op.Id, batchTime)
 	return nil
 }
@@ -300,10 +321,10 @@ func (m *Marathon) resumeOperations(s *framework.Session) {
 	}
 }
 
-// requireForOperation refuses access to an operation unless the sender may deploy all its apps. The refusal is the same as for an
+// requireForOperation refuses access to an operation unless the sender may deploy in all its groups. The refusal is the same as for an
 // operation that doesn't exist.
 func (m *Marathon) requireForOperation(id string) *pb.Refused {
-	if op := m.operations.get(id); op == nil || m.requireFor(rights.Deployer, operation.Apps(op)...) != nil {
+	if op := m.operations.get(id); op == nil || m.require(rights.Deployer, operation.Groups(op)...) != nil {
 		return refusal.NotFound("Operation '%s' does not exist", id)
 	}
 	return nil

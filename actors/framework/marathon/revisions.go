@@ -36,8 +36,10 @@ type projects struct {
 	changed bool
 }
 
+// pendingCommit is the commit of a revision, or an operation with due steps.
 type pendingCommit struct {
 	group, key string
+	operation  string
 	change     uint64 // 0 until the end of the turn
 }
 
@@ -59,6 +61,7 @@ func (m *Marathon) checkRevisions() error {
 func (m *Marathon) findRevisions(s *framework.Session, msg *pb.FindRevisions) {
 	p, view := m.project(msg.Group), appsView{m, s}
 	found := &pb.RevisionsFound{Revisions: proto.CloneOf(p.ProjectRecord).Revisions, Modified: p.Modified(view)}
+	found.TakesSteps = m.checkSteps() == nil
 	if slices.Reverse(found.Revisions); msg.NewKey && msg.Group != "/" && m.checkRevisions() == nil {
 		found.Key = m.version(s)
 	}
@@ -252,9 +255,14 @@ func (m *Marathon) numberCommits() {
 // publishCommits is called when a change is durable.
 func (m *Marathon) publishCommits(s *framework.Session, change uint64) {
 	for len(m.projects.storing) > 0 && m.projects.storing[0].change <= change {
-		group := m.projects.storing[0].group
+		stored := m.projects.storing[0]
 		m.projects.storing = slices.Delete(m.projects.storing, 0, 1)
-		m.referToRevisions(m.project(group))
+		isStoring := slices.ContainsFunc(m.projects.storing, func(c pendingCommit) bool { return c.operation == stored.operation })
+		if stored.operation == "" {
+			m.referToRevisions(m.project(stored.group))
+		} else if op := m.operations.get(stored.operation); op != nil {
+			m.referToSteps(op, !isStoring)
+		}
 		m.journal.Write(s)
 	}
 }

@@ -40,17 +40,17 @@ func (g *Gateway) revisions(w http.ResponseWriter, r *http.Request, path string)
 
 func readRevision(body []byte, call *pb.PrepareRevision) error {
 	var request struct {
-		Jobs     []json.RawMessage
-		Remove   []string
-		Restores string
-		Force    bool
+		Jobs            []json.RawMessage
+		Remove          []string
+		Restores        string
+		Force, ForSteps bool
 	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&request); err != nil {
 		return err
 	}
-	call.Remove, call.Restores, call.Force = request.Remove, request.Restores, request.Force
+	call.Remove, call.Restores, call.Force, call.ForSteps = request.Remove, request.Restores, request.Force, request.ForSteps
 	for _, text := range request.Jobs {
 		job := &pb.Job{}
 		if _, err := read(text, job); err != nil {

@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -52,7 +54,7 @@ func (g *Gateway) operations(w http.ResponseWriter, r *http.Request, path []stri
 var operationKinds = map[string]pb.StartOperation_Kind{
 	"apply": pb.StartOperation_APPLY, "put": pb.StartOperation_CHANGE, "update": pb.StartOperation_CHANGE, "stop": pb.StartOperation_STOP,
 	"start": pb.StartOperation_START, "restart": pb.StartOperation_RESTART, "rollback": pb.StartOperation_ROLLBACK, "promote": pb.StartOperation_PROMOTE,
-	"create": pb.StartOperation_CHANGE,
+	"create": pb.StartOperation_CHANGE, "delete": pb.StartOperation_DELETE,
 }
 
 // maxTimeoutSeconds keeps the timeout of an operation within the range of durations.
@@ -61,7 +63,7 @@ const maxTimeoutSeconds = 1e9
 func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Kind, Group, Version, Base                 string
-		Definitions                                []json.RawMessage
+		Definitions, Steps                         []json.RawMessage
 		Apps, Remove, Profiles, Secrets, Revocable []string
 		Rollback, Together, DryRun                 bool
 		TimeoutSeconds                             float64
@@ -98,6 +100,14 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 			Secrets: v.Secrets, AwaitedRemovals: web.Convert(v.AwaitedRemovals, appid.Absolute), Restores: v.Restores, Skipped: v.Skipped,
 			ExactFiles: web.Query(r).Get("exactFiles") == "true", // Marathon 0.4.0 would refuse it in the body.
 		}
+	}
+	for n, text := range body.Steps {
+		step := &pb.OperationStep{}
+		if err := protojson.Unmarshal(text, step); err != nil {
+			sendError(w, http.StatusUnprocessableEntity, fmt.Sprintf("steps(%d): %.200v", n, err))
+			return
+		}
+		request.Steps = append(request.Steps, step)
 	}
 	var ok bool
 	switch body.Kind {

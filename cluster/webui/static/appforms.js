@@ -76,8 +76,8 @@ export const scaleGroup = (id) => ask({
 export const destroyGroup = (id) => ask({
   title: `Delete group ${id}?`, button: 'Delete', danger: true, about: 'All apps and jobs in the group are stopped and deleted. This can’t be undone.',
   fields: volumeWarning([...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`))),
-  async act() {
-    await send('DELETE', groupPath(id)).catch((error) => { // After a failure for the jobs, the user tries again.
+  async act(values) { // The request to Chronos shows its refusal, and covers a group without apps.
+    await operate(values, {kind: 'delete', group: id}).catch((error) => {
       if (error.status !== 404) throw error;
     });
     if (servicesOf('chronos').length > 0) await send('DELETE', `/v1/scheduler/group${escaped(id)}`);

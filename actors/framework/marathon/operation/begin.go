@@ -85,7 +85,7 @@ func (o *operation) begin(part *pb.Part) *Step {
 		app := o.cluster.App(t.Id)
 		isOther := app != nil && t.Before != nil && definition.ConfigurationOf(app.App) != t.Before.Configuration
 		switch {
-		case isRemoved(t) && isOther && part.Undoes == nil:
+		case isRemoved(t) && isOther && part.Undoes == nil && o.Request.Kind != pb.StartOperation_DELETE:
 			skip(part, &pb.Failure{Kind: pb.Failure_REPLACED, AppId: t.Id})
 			return nil
 		case app == nil && (isRemoved(t) || t.Goal == pb.Target_STOPPED):
@@ -188,7 +188,7 @@ func (o *operation) conflictingDeployments(changed []string) (blocking, replaced
 }
 
 // replaces reports whether the operation may replace a deployment without force. It may if the deployment waits for a stuck rollout of
-// one of the operation's apps, and no other app would be left half updated. APPLY also may if it removes all apps of the deployment.
+// one of the operation's apps, and no other app would be left half updated. APPLY and DELETE also may if they remove all apps of the deployment.
 func (o *operation) replaces(d *pb.Deployment) bool {
 	targets := map[string]*pb.Target{}
 	for _, part := range o.Parts {
@@ -210,7 +210,7 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 		fails = fails || t != nil && isReplaceable(o.cluster.App(id))
 	}
 	switch o.Request.Kind {
-	case pb.StartOperation_APPLY: // Marathon continues the changes of the other apps.
+	case pb.StartOperation_APPLY, pb.StartOperation_DELETE: // Marathon continues the changes of the other apps.
 		return removesAll || fails
 	case pb.StartOperation_ROLLBACK: // The rollback includes the other incomplete apps. Pods can't be rolled back.
 		return fails && len(d.AffectedPods) == 0

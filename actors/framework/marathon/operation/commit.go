@@ -46,7 +46,7 @@ func followOperation(r *pb.Revision, op *pb.Operation) (state pb.Revision_State)
 			state = max(state, pb.Revision_FAILING)
 		}
 	}
-	if op.EndedAt == "" { // Further parts can begin.
+	if slices.ContainsFunc(op.Parts, IsOpen) { // Further parts can begin.
 		return min(state, pb.Revision_FAILING)
 	}
 	r.OperationId = ""

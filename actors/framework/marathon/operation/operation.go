@@ -27,6 +27,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // Format is the number of the format of stored operations and projects.
@@ -70,17 +71,21 @@ type Cluster interface {
 	TakesOver(restored *pb.RestoredApp, other *pb.App) bool
 }
 
-// Step contains the requests with which a part begins. At most one of the first three fields is set.
+// Step contains the requests with which a part begins. At most one of the first four fields is set.
 type Step struct {
 	Change  *pb.ChangeApps
 	Promote *pb.PromoteDeployment
 	Cancel  []*pb.CancelDeployment
+	Group   *pb.GroupChange
 	// Retry lists the apps whose launch delays end afterward.
 	Retry []string
 	// IsAutomatic means that the step is a rollback after a failure. Such a step must not lift restrictions, because any deployer can
 	// cause a failure.
 	IsAutomatic bool
 }
+
+// Sender carries out a step. It returns the deployment that the step has begun, if any.
+type Sender func(Step) (*pb.AppsChanged, *pb.Refused)
 
 // New returns the operation for a request, in which no part has begun. planned contains the effects of the changes of APPLY.
 func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*pb.Operation, *pb.Refused) {
@@ -90,7 +95,7 @@ func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*p
 // NewForRevision is like New for a request that starts the result of Project.Next.
 func NewForRevision(request *pb.StartOperation, planned []*pb.PlannedChange, next *pb.Revision, c Cluster) (*pb.Operation, *pb.Refused) {
 	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
-	o.Request.Acceptance = nil // It applies only to the start.
+	o.Request.Acceptance, o.Request.Steps = nil, nil // They apply only to the start.
 	o.Request.Revocable = append(o.Request.Revocable, next.GetSecrets()...)
 	o.Inherited = slices.DeleteFunc(proto.CloneOf(next).GetApps(), func(a *pb.RevisedApp) bool { return !a.Changed })
 	refused := o.plan(planned)
@@ -128,6 +133,8 @@ func (o *operation) plan(planned []*pb.PlannedChange) (refused *pb.Refused) {
 		refused = o.planRestore()
 	case pb.StartOperation_PROMOTE:
 		refused = o.planPromotion()
+	case pb.StartOperation_DELETE:
+		refused = o.planDelete()
 	default:
 		refused = refuse(invalid, "Unknown kind of operation: %v", o.Request.Kind)
 	}
@@ -144,9 +151,10 @@ func (o *operation) plan(planned []*pb.PlannedChange) (refused *pb.Refused) {
 
 // Advance takes the steps that are possible now, by calling send. It reports whether the operation must be stored again. The success of a
 // part needn't be stored, because a new leader derives it from the state of the apps.
-func Advance(op *pb.Operation, c Cluster, send func(Step) (*pb.AppsChanged, *pb.Refused)) (changed bool) {
+func Advance(op *pb.Operation, c Cluster, send Sender) (changed bool) {
 	o := &operation{op, c}
-	for n := 0; n < len(op.Parts); n++ { // A failed part can add its rollback.
+	mayBegin := o.mayBegin()
+	for n := 0; mayBegin && n < len(op.Parts); n++ { // A failed part can add its rollback.
 		part := op.Parts[n]
 		before := part.State
 		if step := o.next(n); step != nil {
@@ -155,7 +163,8 @@ func Advance(op *pb.Operation, c Cluster, send func(Step) (*pb.AppsChanged, *pb.
 		}
 		changed = changed || part.State != before && !hasSucceeded(part)
 	}
-	if op.EndedAt == "" && !slices.ContainsFunc(op.Parts, IsOpen) {
+	changed = o.advanceSteps(send) || changed
+	if op.EndedAt == "" && !slices.ContainsFunc(op.Parts, IsOpen) && !slices.ContainsFunc(op.Steps, IsOpenStep) {
 		op.EndedAt, changed = o.now(), true
 	}
 	return changed
@@ -165,6 +174,10 @@ func Advance(op *pb.Operation, c Cluster, send func(Step) (*pb.AppsChanged, *pb.
 // the operations have an app in common, Supersede also skips the waiting removals. The later request may come from files that keep the
 // removed apps.
 func Supersede(earlier, later *pb.Operation) (changed bool) {
+	changed = supersedeSteps(earlier, later)
+	if later.Request.GetKind() == pb.StartOperation_DELETE {
+		return endPartsIn(earlier, later.Request.Group) || changed
+	}
 	taken := setOf(Apps(later))
 	isTaken := func(t *pb.Target) bool { return taken[t.Id] && t.Goal != pb.Target_NONE }
 	var common string
@@ -181,8 +194,13 @@ func Supersede(earlier, later *pb.Operation) (changed bool) {
 	return changed
 }
 
-// Cancel drops the parts and rollbacks that haven't begun.
+// Cancel drops the parts, steps and rollbacks that haven't begun. The steps for a failure stay.
 func Cancel(op *pb.Operation) {
+	for _, s := range op.Steps {
+		if s.State == pb.OperationStep_WAITING && s.When != pb.OperationStep_FAILURE {
+			skipStep(s, &pb.Failure{Kind: pb.Failure_CANCELED})
+		}
+	}
 	for _, part := range op.Parts {
 		switch part.State {
 		case pb.Part_WAITING:
@@ -213,6 +231,26 @@ func Apps(op *pb.Operation) (ids []string) {
 		ids = append(ids, note.AppId)
 	}
 	return distinct(ids)
+}
+
+// Groups returns the groups of an operation's apps and steps, sorted.
+func Groups(op *pb.Operation) (groups []string) {
+	for _, id := range Apps(op) {
+		groups = append(groups, appid.Parent(id))
+	}
+	for _, s := range op.Steps {
+		groups = append(groups, s.Step.Group)
+	}
+	return distinct(groups)
+}
+
+// OnlyRefusal returns the refusal of an operation's first part if all other parts were skipped; nil otherwise. Such an operation has
+// changed nothing, so it isn't stored.
+func OnlyRefusal(op *pb.Operation) *pb.Refused {
+	if len(op.Parts) == 0 || slices.ContainsFunc(op.Parts[1:], func(part *pb.Part) bool { return part.State != pb.Part_SKIPPED }) {
+		return nil
+	}
+	return op.Parts[0].Refusal
 }
 
 // IsOpen reports whether a part hasn't ended.

@@ -16,12 +16,13 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Server handles these calls.
 type Server struct {
 	// Published is called after a framework has published references. It can be nil.
-	Published func(context.Context)
+	Published func(context.Context, *wire.PublishReferences)
 	View      *view.OfMaster
 	// Messenger reaches Actor, the master's actor.
 	Messenger actors.Messenger

@@ -49,7 +49,7 @@ func (s *Server) passToMaster(w http.ResponseWriter, r *http.Request, media web.
 		answer.ReferencesPublished, err = handler.Ask[*wire.ReferencesPublished](r.Context(), s.Messenger, s.Actor,
 			&local.HandlePublishReferences{Request: call.GetPublishReferences(), Principal: principal, StreamId: streamID}, registryTimeout)
 		if response.Answer = answer; s.Published != nil {
-			s.Published(r.Context())
+			s.Published(r.Context(), call.GetPublishReferences())
 		}
 	}
 	if err != nil {

@@ -40,7 +40,12 @@ func (x *Index) MayChange(r *http.Request, kind, name string) error {
 
 // CheckUnreservedSecret returns a *web.Refusal unless deployers may change a secret. The master must lead.
 func (x *Index) CheckUnreservedSecret(ctx context.Context, name string) error {
-	return x.checkInputs(ctx, []exposure.Change{{Input: exposure.Input{Kind: exposure.Secret, Name: name}}}, http.StatusForbidden)
+	return x.CheckUnreserved(ctx, exposure.Secret, name)
+}
+
+// CheckUnreserved is like CheckUnreservedSecret for any kind of input.
+func (x *Index) CheckUnreserved(ctx context.Context, kind, name string) error {
+	return x.checkInputs(ctx, []exposure.Change{{Input: exposure.Input{Kind: kind, Name: name}}}, http.StatusForbidden)
 }
 
 // ServeInputs handles gateway.InputsPath.

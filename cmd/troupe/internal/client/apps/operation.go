@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/references"
 )
 
 // This file asks Marathon for an operation, and watches it. Marathon completes it without the command.
@@ -40,6 +41,7 @@ type Request struct {
 	Together       bool      `json:"together,omitempty"`
 	TimeoutSeconds float64   `json:"timeoutSeconds,omitempty"`
 	Revision       *Revision `json:"revision,omitempty"`
+	Steps          []Step    `json:"steps,omitempty"`
 	DryRun         bool      `json:"dryRun,omitempty"`
 
 	// Parameters is the query of the request, such as image=NAME@DIGEST. It applies to all deployments of the operation.
@@ -150,7 +152,12 @@ func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error
 			}
 		}
 		if isOver && ctx.Err() == nil {
-			return errors.Join(all...)
+			line.end()
+			err := c.awaitSteps(ctx)
+			if err != nil {
+				err = cmp.Or(c.interruption(ctx), err)
+			}
+			return errors.Join(append(all, err)...)
 		}
 		line.update(ctx)
 		var err error
@@ -256,7 +263,13 @@ func (c *Change) interruption(ctx context.Context) error {
 
 // continuation describes what happens after the command has stopped waiting.
 func (c *Change) continuation() string {
-	if waiting := c.waiting(); waiting != nil {
+	waiting := c.waiting()
+	for _, step := range c.Op.Steps {
+		if operation.IsOpenStep(step) && step.Step.Kind == references.Step_CHANGE_JOB {
+			waiting = append(waiting, "job "+step.Step.Subject)
+		}
+	}
+	if waiting != nil {
 		return "the deployment continues, and then Marathon changes " + listOf(waiting)
 	}
 	return "the deployment continues"

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-project/troupe/messages/images"
 )
 
-// Jobs run the image that has their tag. A command that deploys its build therefore pushes the image by digest, and moves the tag only
-// after the deployment has succeeded. If the command is refused, fails or is killed, the tag still names the former image. A repeated
+// Jobs run the image that has their tag. A command that deploys its build therefore pushes the image by digest, and its operation moves
+// the tag after the deployment has succeeded. If the command is refused or fails, the tag still names the former image. A repeated
 // command finds the image already stored.
 
 // Pushed is an image in the cluster, with the tag that MoveTag gives it.
@@ -31,6 +31,14 @@ func (p Pushed) String() string {
 	return images.Name{Repository: p.repository.Name, Digest: p.Digest()}.String()
 }
 
+// WithTag returns the name with the tag and the digest.
+func (p Pushed) WithTag() string {
+	return images.Name{Repository: p.repository.Name, Tag: p.tag, Digest: p.Digest()}.String()
+}
+
+// Group returns the group of the image's repository.
+func (p Pushed) Group() string { return images.Group(p.repository.Name) }
+
 // HasTag reports whether an image in a definition names the tag.
 func (p Pushed) HasTag(image string) bool {
 	name, err := images.Parse(image)
@@ -39,7 +47,12 @@ func (p Pushed) HasTag(image string) bool {
 
 // MoveTag gives the image its tag.
 func (p Pushed) MoveTag(ctx context.Context) error {
-	if err := p.repository.putManifest(ctx, p.tag, p.mediaType, p.manifest); err != nil {
+	return p.ExplainMove(p.repository.putManifest(ctx, p.tag, p.mediaType, p.manifest))
+}
+
+// ExplainMove adds the tag to the error of its move, which can be nil.
+func (p Pushed) ExplainMove(err error) error {
+	if err != nil {
 		return fmt.Errorf("failed to move the tag %s:%s to %s; to complete that, repeat the command: %w", p.repository.Name, p.tag, p.Digest(), err)
 	}
 	return nil

@@ -26,9 +26,9 @@ type Listed struct {
 	EnvironmentVariables []*pb.Variable
 }
 
-// IsIn reports whether the job belongs to a group or one of its subgroups.
-func (j Listed) IsIn(group string) bool {
-	return rights.Share{Group: group}.Contains((&pb.Job{EnvironmentVariables: j.EnvironmentVariables}).Group())
+// Group returns the group to which the job belongs.
+func (j Listed) Group() string {
+	return (&pb.Job{EnvironmentVariables: j.EnvironmentVariables}).Group()
 }
 
 // Service returns the Chronos of a cluster, for requests whose errors keep their status.
@@ -69,7 +69,7 @@ var (
 // Make changes the jobs of a group, and prints them. It reports whether the group had any.
 func (c GroupChange) Make(ctx context.Context, cluster *cli.Cluster, group string, out io.Writer) (hasJobs bool, err error) {
 	all, err := InCluster(ctx, cluster)
-	hasJobs = slices.ContainsFunc(all, func(job Listed) bool { return job.IsIn(group) })
+	hasJobs = slices.ContainsFunc(all, func(job Listed) bool { return rights.Share{Group: group}.Contains(job.Group()) })
 	changed := &pb.GroupChanged{}
 	if hasJobs {
 		var answer []byte
@@ -80,14 +80,19 @@ func (c GroupChange) Make(ctx context.Context, cluster *cli.Cluster, group strin
 	if _, isUnknown := errors.AsType[noChronosError](err); isUnknown {
 		err = errors.New("this needs a Chronos of Troupe 0.5.0 or later")
 	}
+	return hasJobs, c.Report(out, group, changed.Jobs, changed.Running, err)
+}
+
+// Report prints the changed jobs and those whose runs continue, or returns the error of the change.
+func (c GroupChange) Report(out io.Writer, group string, changed, running []string, err error) error {
 	if err != nil {
-		return hasJobs, fmt.Errorf("the jobs of %s are not %s: %w", cli.Printable(group), c.result, err)
+		return fmt.Errorf("the jobs of %s are not %s: %w", cli.Printable(group), c.result, err)
 	}
-	for _, name := range changed.Jobs {
+	for _, name := range changed {
 		fmt.Fprintf(out, "job %s: %s\n", cli.Printable(name), c.result)
 	}
-	for _, name := range changed.Running {
+	for _, name := range running {
 		fmt.Fprintf(out, "note: the current run of job %s continues; to stop it: troupe job kill %[1]s\n", cli.Printable(name))
 	}
-	return hasJobs, nil
+	return nil
 }

@@ -25,6 +25,7 @@ type Revision struct {
 	Remove   []string         `json:"remove,omitempty"`
 	Restores string           `json:"restores,omitempty"`
 	Force    bool             `json:"force,omitempty"`
+	ForSteps bool             `json:"forSteps,omitempty"`
 }
 
 // Prepare gives Chronos the jobs that it changes when the revision with a key is committed.

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"context"
 	"errors"
 	"strings"
 
@@ -10,10 +9,11 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// buildImage implements --build. It pushes the image by its digest, and sets --image to the result. The tag moves later, in moveTag.
+// buildImage implements --build. It pushes the image by its digest, and sets --image to the result. The tag moves later, in rollOut.
 func (f appFlags) buildImage(command *cobra.Command, id string, marathon apps.Marathon) error {
 	ctx, repository := command.Context(), strings.TrimPrefix(appid.Absolute(id), "/")
 	build, err := f.build.Read(repository)
@@ -40,10 +40,27 @@ func (f appFlags) buildImage(command *cobra.Command, id string, marathon apps.Ma
 	return err
 }
 
-// moveTag gives the tag latest to the result of --build, after its deployment has succeeded.
-func (f appFlags) moveTag(ctx context.Context) error {
+// rollOut is like the function rollOut. It gives the tag latest to the result of --build, after its deployment has succeeded.
+func (f appFlags) rollOut(command *cobra.Command, way apps.Rollouts, id string, request apps.Request) error {
+	ctx := command.Context()
 	if !f.set.Changed("build") {
-		return nil
+		return rollOut(command, way, id, request)
 	}
-	return f.built.MoveTag(ctx)
+	if way.TakesSteps(ctx, f.built.Group()) {
+		request.Steps = []apps.Step{apps.TagStep(*f.built, pb.OperationStep_LAST)}
+	}
+	defer watchInterruptions(command, way.Marathon)()
+	c, err := way.Start(ctx, command.ErrOrStderr(), request)
+	if err != nil {
+		return err
+	}
+	if err := followAndReport(command, c); err != nil {
+		return err
+	}
+	if request.Steps == nil || c.Op.Steps[0].Step.Result.GetNoServer() {
+		err = f.built.MoveTag(ctx)
+	} else {
+		err = f.built.ExplainMove(apps.StepError(c.Op.Steps[0]))
+	}
+	return errors.Join(err, reportDomains(command, way, id))
 }

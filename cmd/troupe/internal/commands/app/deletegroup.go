@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,12 +18,13 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // deleteGroup deletes a group with its apps, pods and jobs, and lists the volumes and secrets that stay. With purge, it deletes those too.
 func deleteGroup(command *cobra.Command, p apps.Marathon, id string, purge, yes bool) error {
-	ctx, out := command.Context(), command.OutOrStdout()
+	ctx, out := command.Context(), outputOf(command, p)
 	if id = appid.Absolute(id); id == "/" {
 		return cli.UsageError{Err: errors.New("the group / contains all apps; delete its groups one by one")}
 	}
@@ -34,18 +37,22 @@ func deleteGroup(command *cobra.Command, p apps.Marathon, id string, purge, yes 
 	if purge {
 		return purgeGroup(command, p, id, members, exists, yes)
 	}
-	if *p.Quiet {
-		out = io.Discard
-	}
+	var deletion *apps.Change
 	if exists {
-		if err := p.ChangeAndWait(ctx, "DELETE", "/v2/groups"+id, nil); err != nil {
+		if deletion, err = deleteApps(command, p, id); err != nil {
 			return err
 		}
 	}
 	for _, one := range members {
 		fmt.Fprintln(out, cli.Printable(one.ID)+": deleted")
 	}
-	if hadJobs, err := jobs.Delete.Make(ctx, p.API.Cluster, id, out); err != nil {
+	hadJobs := false
+	if deletion != nil {
+		err = deletion.ReportJobs(ctx, out, jobs.Delete)
+	} else {
+		hadJobs, err = jobs.Delete.Make(ctx, p.API.Cluster, id, out)
+	}
+	if err != nil {
 		return err
 	} else if !exists && !hadJobs {
 		return cli.NotFound(fmt.Errorf("the group %s doesn't exist", id))
@@ -54,6 +61,26 @@ func deleteGroup(command *cobra.Command, p apps.Marathon, id string, purge, yes 
 		fmt.Fprintf(command.ErrOrStderr(), "warning: volumes or secrets of %s may stay; failed to list them: %v\n", cli.Printable(id), err)
 	}
 	return nil
+}
+
+// deleteApps deletes a group in Marathon, and waits until its instances have stopped. It returns the operation, which also deletes the
+// jobs; nil if Marathon takes no steps, like the original one.
+func deleteApps(command *cobra.Command, p apps.Marathon, id string) (*apps.Change, error) {
+	ctx, deleting := command.Context(), p.Awaiting()
+	if !p.TakesSteps(ctx, id) {
+		return nil, p.ChangeAndWait(ctx, http.MethodDelete, "/v2/groups"+id, nil)
+	}
+	deleting.Timeout = new(time.Duration)
+	c, err := deleting.Start(ctx, command.ErrOrStderr(), apps.Request{Kind: "delete", Group: id})
+	if err != nil {
+		return nil, err
+	}
+	return c, c.Follow(ctx, func(part *pb.Part, err error) error {
+		if err != nil {
+			return statusOf(part, err)
+		}
+		return nil
+	})
 }
 
 // printRemains lists the named volumes and secrets of a group.

@@ -75,10 +75,7 @@ func (p purge) owns(group string) bool { return group == p.group || appid.Inside
 
 // purgeGroup deletes the apps and pods of a group, and then its items. The group can lack apps.
 func purgeGroup(command *cobra.Command, p apps.Marathon, id string, members []*apps.Definition, exists, yes bool) error {
-	ctx, out := command.Context(), command.OutOrStdout()
-	if *p.Quiet {
-		out = io.Discard
-	}
+	ctx, out := command.Context(), outputOf(command, p)
 	leader := preflight.Leader(ctx, p.Service)
 	if leader == nil {
 		return errors.New("flag --purge: found no leading master, which has the secrets and images; set --master or --context")
@@ -97,8 +94,8 @@ func purgeGroup(command *cobra.Command, p apps.Marathon, id string, members []*a
 	p.Consent.AcceptDeletion(id)
 	// A group also looks empty to a user who may not view it. The request makes a script with such credentials fail.
 	if !isEmpty || yes {
-		if err := p.ChangeAndWait(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil && !cli.IsNotFound(err) {
-			return fmt.Errorf("%w\nThe jobs, volumes, secrets and images of %s still exist; run the command again to delete them", err, cli.Printable(id))
+		if _, err := deleteApps(command, p, id); err != nil && !cli.IsNotFound(err) { // Jobs that stay are among the items.
+			return fmt.Errorf("%w\nThe volumes, secrets and images of %s still exist; run the command again to delete them", err, cli.Printable(id))
 		}
 	}
 	for _, one := range members {
@@ -265,7 +262,7 @@ func (p purge) sendToHistories(ctx context.Context, method string) (remains bool
 func (p purge) listJobs(ctx context.Context) (found []purgeItem, err error) {
 	all, err := jobs.InCluster(ctx, p.marathon.Cluster)
 	for _, job := range all {
-		if !job.IsIn(p.group) {
+		if !p.owns(job.Group()) {
 			continue
 		}
 		one := purgeItem{kind: "job", name: job.Name, remove: func(ctx context.Context) error {
@@ -273,7 +270,7 @@ func (p purge) listJobs(ctx context.Context) (found []purgeItem, err error) {
 			return err
 		}}
 		for _, other := range all {
-			if !other.IsIn(p.group) && slices.Contains(other.Parents, job.Name) {
+			if !p.owns(other.Group()) && slices.Contains(other.Parents, job.Name) {
 				one.externalUsers = append(one.externalUsers, other.Name)
 			}
 		}

@@ -69,7 +69,7 @@ func rollOutFlags(command *cobra.Command, f apps.Rollouts, given appFlags, kind,
 		}
 		return rollOut(command, f, id, request)
 	}
-	if err := rollOut(command, f, id, changeOf(kind, id, app)); err != nil {
+	if err := given.rollOut(command, f, id, changeOf(kind, id, app)); err != nil {
 		return err
 	}
 	if *given.image == "" {
@@ -77,7 +77,7 @@ func rollOutFlags(command *cobra.Command, f apps.Rollouts, given appFlags, kind,
 			fmt.Fprintf(command.ErrOrStderr(), "note: %s keeps its image, although its tag has another one; `troupe app restart %[1]s` deploys that\n", cli.Printable(id))
 		}
 	}
-	return given.moveTag(ctx)
+	return nil
 }
 
 // adviceForBuilt tells how an app that names a pushed image by its digest gets a new one. It is empty for other apps.

@@ -54,24 +54,20 @@ func inGroup(all []marathonapi.App, group string) ([]marathonapi.App, error) {
 	return all, nil
 }
 
-// changeJobs changes the jobs of a group, and reports whether it has any. It does nothing for an app.
-func changeJobs(command *cobra.Command, way apps.Marathon, change jobs.GroupChange, id string, isGroup bool) (bool, error) {
-	if !isGroup {
-		return false, nil
-	}
-	out := command.OutOrStdout()
+// outputOf returns the writer for the results of a change.
+func outputOf(command *cobra.Command, way apps.Marathon) io.Writer {
 	if *way.Quiet {
-		out = io.Discard
+		return io.Discard
 	}
-	return change.Make(command.Context(), way.API.Cluster, appid.Absolute(id), out)
+	return command.OutOrStdout()
 }
 
 // changeOnlyJobs handles an error of readMembers, because a group without apps can have jobs.
 func changeOnlyJobs(command *cobra.Command, way apps.Marathon, change jobs.GroupChange, id string, isGroup bool, appsErr error) error {
-	if !cli.IsNotFound(appsErr) {
+	if !isGroup || !cli.IsNotFound(appsErr) {
 		return appsErr
 	}
-	if hasJobs, err := changeJobs(command, way, change, id, isGroup); hasJobs {
+	if hasJobs, err := change.Make(command.Context(), way.API.Cluster, appid.Absolute(id), outputOf(command, way)); hasJobs {
 		return err
 	}
 	return appsErr
@@ -156,15 +152,14 @@ func addPushedImages(command *cobra.Command, p apps.Marathon, request *apps.Requ
 	return err
 }
 
-// launchApps carries out a start or a restart. The jobs of a group resume even if an app fails, because the other apps run again.
+// launchApps carries out a start or a restart.
 func launchApps(command *cobra.Command, p apps.Marathon, request apps.Request) error {
 	c, err := p.Awaiting().Start(command.Context(), command.ErrOrStderr(), request)
 	if err != nil {
 		return err
 	}
 	err = followLaunch(command, p, c, request.Kind)
-	_, jobsErr := changeJobs(command, p, jobs.Resume, request.Group, request.Group != "")
-	return errors.Join(err, jobsErr)
+	return errors.Join(err, c.ReportJobs(command.Context(), outputOf(command, p), jobs.Resume))
 }
 
 // followLaunch waits for the operation of a start or a restart, and prints the states of its apps.
@@ -217,9 +212,8 @@ func newAppStopCommand() *cobra.Command {
 		stopping := way.Awaiting()
 		stopping.Timeout = new(time.Duration)
 		c, err := stopping.Start(command.Context(), command.ErrOrStderr(), requestFor("stop", id, isGroup))
-		if err == nil { // No run may start while the apps that it needs are stopping.
-			_, jobsErr := changeJobs(command, way, jobs.Pause, id, isGroup)
-			err = errors.Join(followStop(command, c, members, isGroup), jobsErr)
+		if err == nil {
+			err = errors.Join(followStop(command, c, members, isGroup), c.ReportJobs(command.Context(), outputOf(command, way), jobs.Pause))
 		}
 		if _, isLocked := errors.AsType[*apps.LockedError](err); isLocked && isGroup {
 			return fmt.Errorf("no app was stopped: %w", err)

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-
-	"github.com/troupe-project/troupe/cmd/internal/cli"
 )
 
-// apply makes the changes. It first changes what apps need, then the apps, and then what depends on the apps. In this order, an
-// interruption is harmless, and a repeated command continues. The revision of a Compose project needs no repetition.
+// apply makes the changes. It first changes what apps need, and prepares secrets and jobs. An interruption is harmless until then. It then
+// submits one operation for everything else, and watches it.
 func (p planner) apply(ctx context.Context, out io.Writer, changes []change) error {
 	if err := checkCompared(changes); err != nil {
 		return err
@@ -37,7 +35,7 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyRoles(ctx, out, of(quota, weight, reservation)); err != nil {
 		return err
 	}
-	if err := p.applyGroups(ctx, out, of(group), "enforceRole"); err != nil {
+	if err := p.enforceRoles(ctx, out, of(group)); err != nil {
 		return err
 	}
 	revised, err := p.newRevision(ctx, changes)
@@ -50,40 +48,20 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}
-	if err := p.prepare(ctx, revised); err != nil {
-		return err
-	}
-	if err := p.tags.moveNeeded(ctx, of(app, pod)); err != nil {
-		return err
-	}
 	removed := func(kinds ...string) []change {
 		return slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.Action != remove || !slices.Contains(kinds, c.Kind) || revised.defers(c) })
 	}
-	if err := p.removeJobs(ctx, out, removed(job), true); err != nil {
+	steps, err := p.planSteps(ctx, of(group), of(app, pod), append(of(job), removed(job)...))
+	if err != nil {
 		return err
 	}
-	services, err := p.applyServices(ctx, out, of(app, pod), removed(app, pod), of(storedSecret), revised)
+	if err := p.prepare(ctx, revised); err != nil {
+		return err
+	}
+	submitted := submission{changes: of(app, pod), removals: removed(app, pod), stored: of(storedSecret), revised: revised, steps: steps}
+	isPaused, err := p.submit(ctx, out, submitted)
 	committed, other := p.conclude(ctx, out, revised, err != nil)
-	all := []error{err, other, p.tags.settle(ctx, services.undeployed, app, pod), p.applyGroups(ctx, out, of(group), "dependencies")}
-	for _, c := range of(job) {
-		if ctx.Err() != nil {
-			all = append(all, notDone(c))
-			continue
-		}
-		if service := serviceOfJob(c, services.undeployed); service != nil {
-			all = append(all, heldBack(*service, c))
-			continue
-		}
-		if at := slices.IndexFunc(c.writers, func(id string) bool { return slices.Contains(services.unremoved, id) }); at >= 0 {
-			all = append(all, fmt.Errorf("%w, because %s still writes to its volume; apply the files again to continue", notDone(c), c.writers[at]))
-			continue
-		}
-		all = append(all, p.report(out, c, p.chronos.Put(ctx, c.definition.fields)))
-	}
-	if err := errors.Join(all...); err != nil {
-		return errors.Join(err, p.tags.settle(ctx, changes, job))
-	}
-	if err := p.tags.settle(ctx, nil, job); err != nil {
+	if err := errors.Join(err, other); err != nil {
 		return err
 	}
 	if err := p.restartOutdated(ctx, out, append(of(storedSecret), committed...)); err != nil {
@@ -95,34 +73,10 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if p.project != nil && !p.marathon.IsDetached() {
 		defer p.printAddresses(ctx, out)
 	}
-	if services.paused { // The old version may still need them.
-		printKept(out, slices.DeleteFunc(removed(job), func(c change) bool { return c.first })...)
+	if isPaused { // The old version may still need its networks.
 		return reportUnchecked(changes)
 	}
-	if err := p.removeJobs(ctx, out, removed(job), false); err != nil {
-		return err
-	}
 	return errors.Join(p.leaveFormerNetworks(ctx, out), reportUnchecked(changes))
-}
-
-// removeJobs makes the removals that come first, or the others. Apps replace the first jobs, so their runs must have ended.
-func (p planner) removeJobs(ctx context.Context, out io.Writer, removals []change, first bool) error {
-	for _, c := range removals {
-		if c.first != first {
-			continue
-		}
-		err := p.chronos.Remove(ctx, c.ID)
-		if cli.IsNotFound(err) {
-			err = nil
-		}
-		if err == nil && first {
-			err = p.chronos.AwaitRuns(ctx, c.ID)
-		}
-		if err := p.report(out, c, err); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // done describes completed changes.
@@ -170,21 +124,17 @@ func (p planner) applyRoles(ctx context.Context, out io.Writer, changes []change
 	return nil
 }
 
-// applyGroups changes one field of groups. New apps need the role of their group, and a group can only depend on apps
-// that exist.
-func (p planner) applyGroups(ctx context.Context, out io.Writer, changes []change, field string) error {
+// enforceRoles changes enforceRole of groups. New apps need the role of their group.
+func (p planner) enforceRoles(ctx context.Context, out io.Writer, changes []change) error {
 	for _, c := range changes {
-		value, given := c.definition.fields[field]
+		value, given := c.definition.fields["enforceRole"]
 		if !given {
 			continue
 		}
-		if field == "dependencies" {
-			value = dependenciesOf(c.definition)
-		}
-		if err := p.marathon.SetGroup(ctx, c.ID, c.Action == modify, field, value); err != nil {
+		if err := p.marathon.SetGroup(ctx, c.ID, c.Action == modify, "enforceRole", value); err != nil {
 			return fmt.Errorf("%s: %w", c.title(), err)
 		}
-		fmt.Fprintf(out, "%s: %s changed\n", c.title(), field)
+		fmt.Fprintln(out, c.title()+": enforceRole changed")
 	}
 	return nil
 }

@@ -18,15 +18,20 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
 )
 
-// After Ctrl-C, apply reports which change continues, and which ones were not made.
+// After Ctrl-C, apply reports which changes continue.
 func TestInterruptedApply(t *testing.T) {
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/v2/apps/web":
 			io.WriteString(w, `{"app": {"id": "/web"}}`)
+		case "/v2/revisions/":
+			io.WriteString(w, `{"takesSteps": true}`)
+		case "/v1/scheduler/revisions/":
+			io.WriteString(w, `{}`)
 		case "/v2/operations":
-			io.WriteString(w, `{"id": "o", "parts": [{"state": "DEPLOYING", "targets": [{"id": "/web"}]}, {"after": [0], "targets": [{"id": "/old", "goal": "REMOVED"}]}]}`)
+			io.WriteString(w, `{"id": "o", "parts": [{"state": "DEPLOYING", "targets": [{"id": "/web"}]}, {"after": [0], "targets": [{"id": "/old", "goal": "REMOVED"}]}],
+				"steps": [{"step": {"subject": "report"}}]}`)
 		case "/v2/operations/o":
 			interrupt(errors.New("interrupted"))
 			<-r.Context().Done()
@@ -42,7 +47,7 @@ func TestInterruptedApply(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := p.apply(ctx, io.Discard, []change{{Kind: app, ID: "/web", Action: create}, {Kind: job, ID: "report", Action: modify}})
-	const want = "the deployment continues, and then Marathon changes /old; run `troupe app cancel /web` to cancel it and roll back: interrupted\njob report: not changed"
+	const want = "the deployment continues, and then Marathon changes /old, job report; run `troupe app cancel /web` to cancel it and roll back: interrupted"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

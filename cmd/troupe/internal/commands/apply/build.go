@@ -198,7 +198,7 @@ func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
 }
 
 // resolve builds and pushes the images of the definitions. Equal builds run once, and base images come first. Pushes begin when all builds
-// have succeeded. The results are added to the planner, which moves their tags later; see tags.go.
+// have succeeded. The results are added to the planner, whose steps move their tags; see steps.go.
 func (b *builder) resolve(ctx context.Context, p *planner, log io.Writer, all []definition) error {
 	builds, err := b.take(all)
 	if err != nil || len(builds) == 0 || p.withoutCluster {

@@ -204,7 +204,7 @@ A definition describes an app completely: fields that are missing in the file ge
 			return err
 		}
 		common.reportDomains(ctx, out, command.ErrOrStderr(), changes)
-		return common.resumeJobs(ctx, out)
+		return nil
 	}
 	command.RunE = func(command *cobra.Command, args []string) error {
 		defer target.Announce(command.ErrOrStderr())()

@@ -97,7 +97,7 @@ type planner struct {
 	// plannedBuilds are the builds that a plan has left out.
 	plannedBuilds []change
 	// tags are those of the builds that have been pushed.
-	tags pendingTags
+	tags []pendingTag
 	// withoutCluster means that definitions are only checked.
 	withoutCluster bool
 	// secrets are those of the definitions that are being compared.

@@ -34,8 +34,8 @@ func haveCommon(a, b []string) bool {
 	return slices.ContainsFunc(a, func(one string) bool { return slices.Contains(b, one) })
 }
 
-// serviceOfJob returns the service whose image or source folder the job gets with this change; nil if there is none.
-func serviceOfJob(c change, services []change) *change {
+// servicesOfJob returns the IDs of the services whose image or source folder the job gets with this change.
+func servicesOfJob(c change, services []change) (ids []string) {
 	keys := c.definition.imageKeys()
 	if slices.Equal(keys, definition{kind: job, fields: c.before}.imageKeys()) {
 		return nil
@@ -46,10 +46,10 @@ func serviceOfJob(c change, services []change) *change {
 			ofService = append(ofService, image[strings.Index(image, "@")+1:])
 		}
 		if haveCommon(keys, ofService) || haveCommon(c.definition.buildContexts, service.definition.buildContexts) {
-			return &service
+			ids = append(ids, service.ID)
 		}
 	}
-	return nil
+	return ids
 }
 
 // heldBack returns the error for changes that were not made because a service with the same code has failed or was refused.

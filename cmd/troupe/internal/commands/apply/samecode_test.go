@@ -22,7 +22,7 @@ func TestJobHasCodeOfSameFolder(t *testing.T) {
 		if _, err := new(builder).take(all); err != nil {
 			t.Fatal(err)
 		}
-		if got := serviceOfJob(change{definition: all[1]}, []change{{definition: all[0]}}) != nil; got != want {
+		if got := servicesOfJob(change{definition: all[1]}, []change{{definition: all[0]}}) != nil; got != want {
 			t.Errorf("%s: got %t, want %t", context, got, want)
 		}
 	}

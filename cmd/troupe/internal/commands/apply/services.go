@@ -11,37 +11,60 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// This file sends the changes of apps and pods to Marathon, which orders them and carries them out, and prints the results.
+// This file sends the changes to Marathon, which orders them and carries them out, and prints the results.
 
-// servicesResult is the outcome of the changes of apps and pods.
-type servicesResult struct {
-	// paused means that a deployment waits for the promotion of canaries.
-	paused bool
-	// undeployed are the changes that have not succeeded.
-	undeployed []change
-	// unremoved are the IDs of the removals that have failed or not begun.
-	unremoved []string
+// submission contains the changes of one operation.
+type submission struct {
+	// changes and removals are those of apps and pods. stored are the secrets that have just been set.
+	changes, removals, stored []change
+	// revised is the revision that the operation starts; nil if there is none.
+	revised *revision
+	steps   []step
 }
 
-// applyServices changes and removes apps and pods in one operation. stored are the secrets that have just been set. The operation
-// starts the revision, unless that is nil.
-func (p planner) applyServices(ctx context.Context, out io.Writer, changes, removals, stored []change, revised *revision) (result servicesResult, err error) {
-	result.undeployed, result.unremoved = slices.Clone(changes), idsOf(removals)
-	if len(changes)+len(removals) == 0 && revised == nil {
-		return result, nil
+func (s submission) changesServices() bool {
+	return len(s.changes)+len(s.removals) > 0 || s.revised != nil
+}
+
+// submit carries out the operation, and reports whether a deployment waits for the promotion of canaries. The command takes the steps
+// itself only if one request makes the whole change, or if the servers take none.
+func (p planner) submit(ctx context.Context, out io.Writer, s submission) (isPaused bool, err error) {
+	steps := s.steps
+	isOneRequest := len(steps) == 1 && !s.changesServices() || p.chronos.Base != nil
+	if len(steps) > 0 && !isOneRequest && p.marathon.TakesSteps(ctx, steps[0].OperationStep.Step.Group) {
+		return p.operate(ctx, out, s)
 	}
-	request := apps.Request{Remove: idsOf(removals), Secrets: idsOf(stored)}
-	if revised != nil {
-		request.Revision, request.Secrets = &revised.Revision, append(request.Secrets, revised.Secrets...)
+	if s.steps, err = nil, p.takeAll(ctx, out, steps, pb.OperationStep_FIRST); err == nil && s.changesServices() {
+		isPaused, err = p.operate(ctx, out, s)
+	}
+	if err == nil {
+		return isPaused, p.takeAll(ctx, out, steps, pb.OperationStep_START, pb.OperationStep_SUCCESS, pb.OperationStep_LAST)
+	}
+	for _, one := range steps {
+		if one.change.ID != "" && one.When != pb.OperationStep_FIRST {
+			err = errors.Join(err, notDone(one.change))
+		}
+	}
+	return isPaused, errors.Join(err, p.takeAll(context.WithoutCancel(ctx), out, steps, pb.OperationStep_FAILURE))
+}
+
+// operate is like submit, and passes all steps to Marathon.
+func (p planner) operate(ctx context.Context, out io.Writer, s submission) (isPaused bool, err error) {
+	request, stored := apps.Request{Remove: idsOf(s.removals), Secrets: idsOf(s.stored)}, s.stored
+	if s.revised != nil {
+		request.Revision, request.Secrets = &s.revised.Revision, append(request.Secrets, s.revised.Secrets...)
+	}
+	if request.Steps, err = p.prepareSteps(ctx, s.steps); err != nil {
+		return false, withStoredSecrets(err, s.changes, stored)
 	}
 	byID := map[string]change{}
-	for _, c := range slices.Concat(changes, removals) {
+	for _, c := range slices.Concat(s.changes, s.removals) {
 		byID[c.ID] = c
 	}
-	marathon, writers := p.marathonFor(slices.Concat(changes, removals))
-	begun, err := marathon.Apply(ctx, out, request, toApply(changes), p.force, writers)
+	marathon, writers := p.marathonFor(slices.Concat(s.changes, s.removals))
+	begun, err := marathon.Apply(ctx, out, request, toApply(s.changes), p.force, writers)
 	if err != nil {
-		return result, withStoredSecrets(err, changes, stored)
+		return false, withStoredSecrets(err, s.changes, stored)
 	}
 	err = begun.Follow(ctx, func(part *pb.Part, err error) error {
 		var partChanges []change
@@ -49,7 +72,7 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 			partChanges = append(partChanges, byID[t.Id])
 		}
 		switch {
-		case errors.Is(err, apps.ErrHeldBack) && partChanges[0].Action == remove && result.paused: // The old version may still need them.
+		case errors.Is(err, apps.ErrHeldBack) && partChanges[0].Action == remove && isPaused: // The old version may still need them.
 			printKept(out, partChanges...)
 			return nil
 		case errors.Is(err, apps.ErrHeldBack) && partChanges[0].Action != remove && part.Failure != nil:
@@ -63,14 +86,13 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 		case err != nil:
 			return withBuildAdvice(p.withSecretAdvice(ctx, err, partChanges), part.Failure, partChanges)
 		}
-		result.undeployed = slices.DeleteFunc(result.undeployed, func(c change) bool { return slices.Contains(idsOf(partChanges), c.ID) })
-		if part.State != pb.Part_WAITING {
-			result.unremoved = without(result.unremoved, idsOf(partChanges))
-		}
-		result.paused = result.paused || part.State == pb.Part_PAUSED
+		isPaused = isPaused || part.State == pb.Part_PAUSED
 		return p.printPart(ctx, out, begun, part, partChanges)
 	})
-	return result, err
+	if ctx.Err() != nil {
+		return isPaused, err
+	}
+	return isPaused, errors.Join(err, p.reportSteps(ctx, out, begun.Op, s.steps, byID))
 }
 
 // marathonFor returns the client that deploys the images of these changes, and the accepted writers of their volumes.

@@ -1,24 +1,13 @@
 package apply
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 )
-
-// resumeJobs resumes the jobs of a project whose stopped services --instances=file has started.
-func (p planner) resumeJobs(ctx context.Context, out io.Writer) (err error) {
-	if p.force && p.outline != nil && len(p.outline.Jobs) > 0 {
-		_, err = jobs.Resume.Make(ctx, p.marathon.API.Cluster, p.outline.Group, out)
-	}
-	return err
-}
 
 // checkStopped refuses to run a release step or start a service of a Compose project while a service that it depends on is stopped.
 // Marathon would run it at once, because an app with 0 instances is ready.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
 	"github.com/troupe-project/troupe/messages/chronos"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -78,13 +79,16 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 	}
 	listed := found.names()
 	for name, variables := range stored {
-		switch service := variables[chronos.ServiceVariable]; {
-		case !found.covers(variables[chronos.GroupVariable]), listed[[2]string{job, name}], p.project.isInactive(service):
-		case p.project.hasApp(service) && name == compose.JobName(service):
-			changes = append(changes, change{Kind: job, ID: name, Action: remove, Note: "becomes the app " + service, first: true})
-		default:
-			changes = append(changes, unlistedChange(job, name, prune))
+		service, c := variables[chronos.ServiceVariable], unlistedChange(job, name, prune)
+		if !found.covers(variables[chronos.GroupVariable]) || listed[[2]string{job, name}] || p.project.isInactive(service) {
+			continue
 		}
+		if p.project.hasApp(service) && name == compose.JobName(service) {
+			c = change{Kind: job, ID: name, Action: remove, Note: "becomes the app " + service, first: true}
+		}
+		c.definition.fields = object{} // The step that removes it needs its group.
+		jobs.SetGroup(c.definition.fields, variables[chronos.GroupVariable])
+		changes = append(changes, c)
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.ID, b.ID) })
 	return changes, nil
