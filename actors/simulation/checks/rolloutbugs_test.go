@@ -52,6 +52,22 @@ var rolloutBugs = []*bug{
 			}
 		}),
 	},
+	{
+		name: "does not store that scaling has stopped an update", checker: "scaling", says: "stops the ready",
+		plant: misload("marathon/2/app/", func(app *pb.AppRecord) {
+			if app.Rollout.GetReason() == pb.RolloutRecord_SCALED_DOWN {
+				app.Rollout.Phase, app.Rollout.Reason = pb.RolloutRecord_PROGRESSING, pb.RolloutRecord_NONE
+			}
+		}),
+	},
+	{
+		name: "takes a failover for a success", checker: "success", says: "has succeeded",
+		plant: misloadParts(func(_ *pb.StartOperation, part *pb.Part) {
+			if part.State == pb.Part_DEPLOYING {
+				part.State = pb.Part_SUCCEEDED
+			}
+		}),
+	},
 }
 
 // misload returns a bug that modifies the entries with a prefix when Marathon loads them.

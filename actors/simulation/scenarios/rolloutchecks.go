@@ -27,6 +27,8 @@ import (
 //	files     no build starts on a volume that a later one has had
 //	stable    after the faults, each slot that a failing build hasn't got runs the stable version
 //	progress  a failed rollout can be replaced without force; after the faults, a good build runs everywhere, and a failing one has failed
+//
+// rolloutresults.go has the checks of scaling, and of the results of operations.
 
 // rolloutChecks is the state of the checks.
 type rolloutChecks struct {
@@ -41,6 +43,10 @@ type rolloutChecks struct {
 	agentIDs map[string]string
 	// hosts is the number of agents in the master's last report.
 	hosts int
+	// ready contains the stored keys of the ready instances. killed contains the IDs of the tasks that the operator has chosen to kill.
+	ready, killed map[string]bool
+	// succeeded is the index of the last build whose operation has succeeded.
+	succeeded int
 }
 
 const rolledAppKey = "marathon/app" + rolledApp
@@ -67,7 +73,8 @@ func (t rolloutTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg act
 	}
 	if fetched, ok := msg.(*local.EntriesFetched); ok {
 		t.state = stored.NewState(fetched.Entries)
-		t.stored = t.storedApp()
+		t.stored, t.ready = t.storedApp(), map[string]bool{}
+		t.updateReady(t.state.Keys(instanceKeys))
 	}
 }
 
@@ -75,12 +82,14 @@ func (t rolloutTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg act
 func (t rolloutTape) Sent(_ actors.PID, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *local.StoreEntries:
-		if slices.Contains(t.state.Apply(msg), rolledAppKey) {
-			before := t.stored.GetRollout()
-			if t.stored = t.storedApp(); !proto.Equal(before, t.stored.GetRollout()) {
-				t.checkStep(before, t.stored.GetRollout())
-				t.stepTaken()
-			}
+		keys, before := t.state.Apply(msg), t.stored.GetRollout()
+		if slices.Contains(keys, rolledAppKey) {
+			t.stored = t.storedApp()
+		}
+		t.checkScaling(t.updateReady(keys))
+		if !proto.Equal(before, t.stored.GetRollout()) {
+			t.checkStep(before, t.stored.GetRollout())
+			t.stepTaken()
 		}
 	case *schedulerv1.Call:
 		for _, accepted := range msg.GetAccept().GetOperations() {
@@ -160,6 +169,9 @@ func (w *rolloutWorkload) launched(info *mesos.TaskInfo) {
 		return
 	}
 	w.tasks[id], _ = strconv.Atoi(values[buildVariable])
+	if w.tasks[id] < w.succeeded {
+		w.cluster.Fail("success", "%s starts the build %d after the build %d has succeeded", id, w.tasks[id], w.succeeded)
+	}
 	w.agentIDs[values["HOST"]] = info.GetAgentId().GetValue()
 	if member, isMember := values["TROUPE_MEMBER"]; isMember {
 		volume += "-" + member
@@ -216,7 +228,7 @@ func (w *rolloutWorkload) problem() (checker, problem string) {
 		}
 	}
 	switch build, stable := buildOf(target), running[buildOf(w.definitionAt(r.Stable))]; {
-	case !w.builds[build].fails():
+	case !w.builds[build].fails() && (r.Reason != pb.RolloutRecord_SCALED_DOWN || held < size):
 		if r.Phase != pb.RolloutRecord_COMPLETE || running[build] != size || len(running) != 1 {
 			return "progress", fmt.Sprintf("the good build %d should run %d times, but the builds %v run", build, size, running)
 		}

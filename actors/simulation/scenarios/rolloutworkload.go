@@ -10,12 +10,13 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/actors/simulation/internal/engine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	simulationpb "github.com/troupe-project/troupe/messages/simulation"
 )
 
-// With Rollouts, an operator updates one app, mostly with failing builds, and never rolls back. The app is then scaled, its
+// With Rollouts, an operator updates one app, mostly with failing builds, and never rolls back. The app is scaled at any time, its
 // instances are killed and moved, and all hosts reboot. Marathon often fails when it stores a step. rolloutchecks.go contains the checks.
 
 const (
@@ -57,7 +58,7 @@ var Rollouts = Spec{
 }
 
 func newRolloutWorkload(c *engine.Cluster) engine.Scenario {
-	checks := rolloutChecks{tasks: map[string]int{}, volumes: map[string]int{}, agentIDs: map[string]string{}}
+	checks := rolloutChecks{tasks: map[string]int{}, volumes: map[string]int{}, agentIDs: map[string]string{}, killed: map[string]bool{}}
 	return &rolloutWorkload{cluster: c, rolloutChecks: checks}
 }
 
@@ -66,18 +67,26 @@ func (w *rolloutWorkload) Start() {
 	w.dice = w.cluster.World.Dice("rollouts")
 	w.shape = shape(w.dice.Intn(int(shapeCount)))
 	w.marathon = addOperator(w.cluster, marathon.New(marathon.Config{Role: engine.MarathonRole, PublishReferences: true}), rolloutOperatorKind,
-		func() actors.Actor { return rolloutOperator{w} })
+		func() actors.Actor { return &rolloutOperator{rolloutWorkload: w} })
 }
 
 // rolloutOperator sends one request at a time to one life of Marathon.
-type rolloutOperator struct{ *rolloutWorkload }
+type rolloutOperator struct {
+	*rolloutWorkload
+	// isListing means that it awaits the list of operations, and not the response to a change.
+	isListing bool
+}
 
 // Receive implements actors.Actor.
-func (o rolloutOperator) Receive(ctx actors.Context, msg actors.Message) {
+func (o *rolloutOperator) Receive(ctx actors.Context, msg actors.Message) {
 	var request actors.Message
 	switch msg := msg.(type) {
 	case *simulationpb.WorkloadDue:
-		request = &pb.FindApps{Id: rolledApp}
+		request = &pb.FindOperations{}
+	case *pb.OperationsFound:
+		if o.checkResults(msg.Operations); o.isListing {
+			request = &pb.FindApps{Id: rolledApp}
+		}
 	case *pb.AppsFound:
 		o.app = msg.Apps[0]
 		request = o.draw()
@@ -87,7 +96,7 @@ func (o rolloutOperator) Receive(ctx actors.Context, msg actors.Message) {
 			request = o.apply(goodBuild)
 		}
 	}
-	if request != nil {
+	if _, o.isListing = request.(*pb.FindOperations); request != nil {
 		ctx.Send(engine.SchedulerOf(ctx), request)
 	} else {
 		ctx.After(4*time.Second, &simulationpb.WorkloadDue{})
@@ -97,27 +106,54 @@ func (o rolloutOperator) Receive(ctx actors.Context, msg actors.Message) {
 // draw returns the next request; nil if there is none.
 func (w *rolloutWorkload) draw() actors.Message {
 	n, rollout, tasks := w.dice.Intn(40), w.app.Rollout, w.app.Tasks
+	size, isCounted := w.app.App.GetInstances(), w.shape < onNamedVolume && w.shape != onEveryAgent
+	isComplete := len(w.app.Deployments) == 0 && rollout.Ready > 0 && rollout.Ready == size
 	switch {
 	case len(rollout.Canaries) > 0:
 		return &pb.PromoteDeployment{Id: w.app.Deployments[0], Force: true}
 	case w.cluster.Storm.Over:
-	case len(w.app.Deployments) == 0 && rollout.Ready > 0 && rollout.Ready == w.app.App.GetInstances():
+	case isComplete && isCounted && size == 1:
+		return scale(3, false)
+	case isComplete:
 		return w.apply([]build{goodBuild, crashingBuild, crashingBuild, hangingBuild, hangingBuild}[n%5])
+	case n >= 36 && isCounted && size > 1 && rollout.Phase == pb.RolloutRecord_PROGRESSING:
+		return w.scaleDown()
+	case rollout.Reason == pb.RolloutRecord_SCALED_DOWN && n%8 == 0:
+		return w.apply(goodBuild)
 	case !w.builds[buildOf(w.app.App)].fails():
 	case n < 2:
 		w.rebootAll()
 	case n < 5 && len(tasks) > 0:
-		return &pb.KillTasks{TaskIds: []string{tasks[w.dice.Intn(len(tasks))].GetId()}}
+		return w.kill(tasks[w.dice.Intn(len(tasks))], false)
 	case n < 7 && len(tasks) > 0:
 		return &pb.MoveInstances{AgentIds: []string{tasks[w.dice.Intn(len(tasks))].GetSlaveId()}}
 	case rollout.Phase != pb.RolloutRecord_FAILED:
 	case n == 7:
 		return w.apply(goodBuild)
-	case n < 11 && w.shape < onNamedVolume && w.shape != onEveryAgent:
-		change := &pb.AppChange{Kind: pb.AppChange_UPDATE, Fields: []string{"id", "instances"}, App: &pb.App{Id: new(rolledApp), Instances: new(int32(2 + n%3))}}
-		return &pb.StartOperation{Kind: pb.StartOperation_CHANGE, Changes: []*pb.AppChange{change}}
+	case n < 11 && isCounted:
+		return scale(int32(1+w.dice.Intn(4)), false)
 	}
 	return nil
+}
+
+// scale returns the request of `troupe app scale`.
+func scale(instances int32, force bool) *pb.StartOperation {
+	change := &pb.AppChange{Kind: pb.AppChange_UPDATE, Fields: []string{"id", "instances"}, App: &pb.App{Id: new(rolledApp), Instances: &instances}}
+	return &pb.StartOperation{Kind: pb.StartOperation_CHANGE, Changes: []*pb.AppChange{change}, Settings: &pb.ChangeApps{Force: force}}
+}
+
+// scaleDown returns a request that reduces the size during an update, sometimes by killing an instance of the target.
+func (w *rolloutWorkload) scaleDown() actors.Message {
+	task := ordered.First(w.app.Tasks, func(task *pb.Task) bool { return task.GetVersion() == w.app.App.GetVersion() })
+	if task != nil && w.dice.Intn(2) == 0 {
+		return w.kill(task, true)
+	}
+	return scale(int32(1+w.dice.Intn(int(w.app.App.GetInstances())-1)), true)
+}
+
+func (w *rolloutWorkload) kill(task *pb.Task, scales bool) *pb.KillTasks {
+	w.killed[task.GetId()] = true
+	return &pb.KillTasks{TaskIds: []string{task.GetId()}, Scale: scales, Force: scales}
 }
 
 // buildOf returns the index of a definition in rolloutWorkload.builds.
