@@ -144,7 +144,7 @@ func (o *operation) outcome(t *pb.Target, app *pb.AppStatus) (done bool, failure
 		return false, &pb.Failure{Kind: pb.Failure_ABORTED, Abort: abort}
 	case app == nil:
 		return false, &pb.Failure{Kind: pb.Failure_DELETED}
-	case !t.Pod || app.Rollout.IsAtGate():
+	case !t.Pod, app.Rollout.IsAtGate(), len(app.Deployments) == 0 && isRollingOut(t, app):
 		return o.outcomeOfApp(t, app)
 	case len(app.Deployments) > 0 && hasFailed(app.Rollout, app.Rollout.GetFailures()):
 		return false, crashOf(app, app.Rollout.GetFailures())
