@@ -24,14 +24,14 @@ func TestComposeMovedPort(t *testing.T) {
 	p.succeeds("/shop/web needs its port", "plan", p.with(single, "web", good))
 	p.fails("/shop/web: Deleted", "apply", "--prune", "--rollback", p.with(single, "web", bad))
 	p.succeeds("/shop/old +1/1", "app", "list")
-	p.fails("/shop/old: stays removed.*troupe app cancel /shop/web", "apply", "--prune", p.with(single, "web", bad))
+	p.fails("/shop/old: stays removed.*troupe app cancel /shop/web", "apply", "--rollback=false", "--prune", p.with(single, "web", bad))
 	p.succeeds("", "app", "cancel", "shop/web")
 	p.succeeds("/shop/web takes over its port", "apply", "--prune", p.with(single, "web", good))
 
 	p.fails("/shop/web: .*Restored", "apply", "--rollback", p.with(`services: {web: {%s}, proxy: {%s, ports: ["31005:80"]}}`, good, bad))
 	p.succeeds("^nothing to change", "plan", p.with(single, "web", good))
-	p.fails("troupe app rollback --force /shop/web", "apply", p.with(`services: {web: {%s}, proxy: {%s, ports: ["31005:80"], depends_on: {web: {condition: service_healthy}}}}`, good, bad))
-	p.succeeds("/shop/web: running", "app", "rollback", "--force", "/shop/web")
+	p.fails("troupe app rollback /shop/web", "apply", "--rollback=false", p.with(`services: {web: {%s}, proxy: {%s, ports: ["31005:80"], depends_on: {web: {condition: service_healthy}}}}`, good, bad))
+	p.succeeds("/shop/web: running", "app", "rollback", "/shop/web")
 
 	const pair = `services: {web: {%s, ports: ["%d:80"]}, api: {%s, ports: ["%d:80"], depends_on: [web]}}`
 	p.succeeds("", "apply", p.with(pair, good, 31005, good, 31006))
@@ -50,7 +50,7 @@ func TestComposeAddedNetwork(t *testing.T) {
 	const separated = `networks: {own: {}}, services: {db: {%s}, other: {%[1]s, networks: [own]}, web: {%s}}`
 	p.succeeds("", "apply", p.with(`services: {db: {%s}, web: {%[1]s}}`, good))
 	for range 2 {
-		p.fails("The old instance still serves", "apply", p.with(separated, good, bad))
+		p.fails("The old instance still serves", "apply", "--rollback=false", p.with(separated, good, bad))
 		p.succeeds("", "exec", "shop/web", "--", "busybox", "nslookup", "-type=a", "db.")
 	}
 	p.succeeds("/shop/db: left its former networks", "apply", p.with(separated, good, good))
@@ -72,7 +72,7 @@ func TestComposeAdvisedRollbacks(t *testing.T) {
 	p.succeeds("", "apply", with(1))
 	p.succeeds("", "apply", with(2))
 	p.push("tools:1", "MODE=next")
-	p.fails("its update continues", "apply", "--pull", with(3))
+	p.fails("its update continues", "apply", "--rollback=false", "--pull", with(3))
 	got := troupe(t, []string{"MESOS_MASTER=" + p.master.address}, "apply", with(3))
 	for _, advice := range regexp.MustCompile("go back: troupe (.*)").FindAllStringSubmatch(got.stderr, -1) {
 		p.succeeds("", strings.Fields(advice[1])...)
@@ -97,7 +97,7 @@ func TestComposeReturnedPort(t *testing.T) {
 	p.succeeds("", "apply", p.with(`services: {web: {%s, ports: [%s]}}`, good, port))
 	p.fails("/shop/web: Restored", "apply", "--rollback", with("", port, false))
 	p.succeeds(serves, "app", "show", "shop/web")
-	p.fails("to return the port: troupe app rollback /shop/web", "apply", with("", port, false))
+	p.fails("to return the port: troupe app rollback /shop/web", "apply", "--rollback=false", with("", port, false))
 	p.succeeds("", "apply", with("", port, true))
 	p.succeeds("/shop/proxy: stopping", "app", "rollback", "shop/web")
 	p.succeeds(serves, "app", "show", "shop/web")
@@ -151,12 +151,12 @@ func TestComposeUndoneRenames(t *testing.T) {
 	p.fails("/shop/db: created again", "apply", "--prune", "--rollback", with("pg", "web", good, false))
 	isUnchanged()
 
-	p.fails("/shop/db: stays removed", "apply", "--prune", with("pg", "web", bad, true))
+	p.fails("/shop/db: stays removed", "apply", "--rollback=false", "--prune", with("pg", "web", bad, true))
 	p.succeeds("/shop/db: creating it again", "app", "rollback", "shop/web")
 	isUnchanged()
 
 	p.succeeds("", "apply", first())
-	p.fails("/shop/web: stays removed", "apply", "--prune", with("db", "front", bad, true))
+	p.fails("/shop/web: stays removed", "apply", "--rollback=false", "--prune", with("db", "front", bad, true))
 	p.fails("was aborted", "apply", "--prune", "--force", "--rollback", with("db", "third", good, false))
 	isUnchanged()
 }

@@ -84,10 +84,31 @@ func TestComposeRollbackOfDependency(t *testing.T) {
 		if condition == "service_started" {
 			advice += "\n/shop/web: its update continues"
 		}
-		p.fails(advice, "apply", p.with(services, "false", "sleep 998", "false", condition))
+		p.fails(advice, "apply", "--rollback=false", p.with(services, "false", "sleep 998", "false", condition))
 		p.succeeds("(?s)/shop/db: running, 1 of 1.*/shop/web: running, 1 of 1", "app", "rollback", "shop/db")
 		p.succeeds("(?i)nothing to change", "plan", p.with(services, "sleep 999", "sleep 999", "true", "service_started"))
 	}
+}
+
+// A typing error in the database's command is undone by default, together with the other changes of the file. A new image stays.
+func TestComposeDefaultRollback(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	with := func(works bool, release int) string {
+		return p.with(`volumes: {data: {}}, services: {db: {%s, volumes: ["data:/data"]}, web: {%s, environment: [X=%d]}}`,
+			checkedService(works), checkedService(true), release)
+	}
+	p.succeeds("", "apply", with(true, 1))
+	p.fails("(?s)/shop/db: Restored version.*/shop/web: Restored version", "apply", with(false, 2))
+	p.succeeds("(?i)^nothing to change", "plan", with(true, 1))
+
+	p.image = p.push("tools:2", "MODE=next")
+	p.fails("(?s)troupe app rollback /shop/db.*not rolled back, because a new image has started", "apply", with(false, 2))
+	p.fails("--accept=revert-image:/shop/db", "app", "cancel", "shop/db")
+	p.succeeds("/shop/db: running", "app", "cancel", "--accept=revert-image:/shop/db", "shop/db")
+	p.await("^1image$", "exec", "shop/web", "--", "sh", "-c", "printf $X$MODE")
 }
 
 // The apply that repairs a secret doesn't report the failures that the earlier value has caused.
@@ -325,7 +346,7 @@ func TestComposeRollbackAfterMigration(t *testing.T) {
 		p.with(services, "echo", "false", "false", "sleep 998"))
 	p.succeeds("(?i)nothing to change", "plan", p.with(services, "true", "sleep 999", "true", "sleep 999"))
 
-	p.fails("/shop/worker: not complete", "apply", p.with(services, "true", "false", "false", "sleep 998"))
+	p.fails("/shop/worker: not complete", "apply", "--rollback=false", p.with(services, "true", "false", "false", "sleep 998"))
 	p.succeeds("/shop/worker: restoring version", "app", "rollback", "shop/web")
 	p.succeeds("(?i)nothing to change", "plan", p.with(services, "true", "sleep 999", "true", "sleep 999"))
 }
@@ -421,12 +442,12 @@ func TestComposeRollbackOfLastService(t *testing.T) {
   worker: {BASE, command: "sh -c 'test $$X = good && exec sleep 999'", environment: [X=%[1]s], depends_on: {web: {condition: service_healthy}}}}`, value, check)
 	}
 	p.succeeds("", "apply", with("good"))
-	p.fails("/shop/worker: failed", "apply", with("bad"))
+	p.fails("/shop/worker: failed", "apply", "--rollback=false", with("bad"))
 	p.fails("(?s)/shop/worker: Restored.*/shop/migrate: Restored.*/shop/web: Restored", "apply", "--rollback", with("worse"))
 	p.succeeds("(?i)^nothing to change", "plan", with("good"))
 
 	// The failures of the previous attempt don't count while the service waits for the others.
-	p.fails("/shop/worker: failed", "apply", with("bad"))
+	p.fails("/shop/worker: failed", "apply", "--rollback=false", with("bad"))
 	p.succeeds("/shop/worker: running", "apply", with("good"))
 }
 
@@ -545,7 +566,7 @@ func TestComposeRollbackKeepsServiceFinished(t *testing.T) {
 	p.succeeds("", "apply", p.with(services, 1, "true"))
 	p.fails("/shop/load: Restored version", "apply", "--rollback", p.with(services, 2, "false"))
 	hasRun("12")
-	p.fails("/shop/load: failed", "apply", p.with(services, 3, "false"))
+	p.fails("/shop/load: failed", "apply", "--rollback=false", p.with(services, 3, "false"))
 	p.succeeds("", "app", "rollback", "shop/load")
 	hasRun("123")
 	p.succeeds("", "app", "restart", "shop/load")

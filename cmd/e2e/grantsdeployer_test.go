@@ -68,8 +68,8 @@ func (c *shared) testHalt(t *testing.T) {
 	}
 	c.must(t, "ops", "app", "cancel", "/shop/halted")
 	eventually(t, "the audit trail names the app of the deployment", func() error {
-		lines := audited(c.marathon, "DELETE", "/v2/deployments/", " /shop/halted")
-		return errorUnless(len(lines) == 2, lines)
+		lines := audited(c.marathon, "POST", "/v2/operations", " /shop/halted", "token:ci") // Only its refused cancel has named this app.
+		return errorUnless(len(lines) == 1, lines)
 	})
 	c.must(t, "ops", "app", "delete", "/shop/halted")
 }

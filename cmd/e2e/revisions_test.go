@@ -157,9 +157,9 @@ func TestRevisionsRollBack(t *testing.T) {
 
 	p.succeeds("", "app", "stop", "shop/worker")
 	p.fails("has never been current", "app", "rollback", "--group", "shop", "--revision=2")
-	p.fails("(?s)! app /shop/db  is skipped.*~ job shop_report.*secret shop/key has changed.*release of /shop/web has run.*job shop_report: restored.*is partial",
-		"app", "rollback", "--group", "shop")
-	p.succeeds("(?s)partial rollback to 1.*skipped by revision 4: /shop/db\n", "app", "versions", "--group", "shop")
+	p.fails("(?s)nothing was changed.*--accept=revert-image:/shop/db", "app", "rollback", "--group", "shop")
+	p.succeeds("(?s)~ app /shop/db.*~ job shop_report.*secret shop/key has changed.*release of /shop/web has run.*job shop_report: restored",
+		"app", "rollback", "--group", "shop", "--force")
 	s.awaitApps("1 good2", "web")
 	s.checkJob("1 good2")
 	p.succeeds("/shop/worker +0/0", "app", "list")
@@ -167,11 +167,9 @@ func TestRevisionsRollBack(t *testing.T) {
 	if c.marathon.request("GET", "/v2/runs", "", http.StatusOK, &runs); len(runs.Runs) != 3 {
 		t.Errorf("got the releases %v, want only those of the three applies", runs.Runs)
 	}
-	p.fails("(?s)restoring revision 1 .*nothing was changed", "app", "rollback", "--group", "shop")
 	p.fails("has no earlier version", "app", "rollback", "shop/web")
-	p.succeeds("(?s)restoring revision 1 .*~ app /shop/db", "app", "rollback", "--group", "shop", "--force")
 	p.fails("has no earlier revision", "app", "rollback", "--group", "shop")
-	p.succeeds(`current +- +rollback to 1.*\n4 .*partial rollback to 1`, "app", "versions", "--group", "shop")
+	p.succeeds(`current +- +rollback to 1`, "app", "versions", "--group", "shop")
 	p.succeeds("TAG=1", "exec", "shop/db", "--", "env")
 
 	p.succeeds("", "secret", "delete", "--force", "shop/key")
@@ -180,7 +178,7 @@ func TestRevisionsRollBack(t *testing.T) {
 	p.fails("has no revisions", "app", "versions", "--group", "shop")
 }
 
-// A rollback undoes renames only with --prune, and keeps the restrictions of a renamed app.
+// A rollback undoes renames only with --prune. Only a user can make it lift a restriction.
 func TestRevisionsRollBackRenames(t *testing.T) {
 	c := startRevisionCluster(t)
 	if c == nil {
@@ -200,15 +198,14 @@ func TestRevisionsRollBackRenames(t *testing.T) {
 	p.await("/shop/front, /shop/web, /shop/worker, job shop_mail, job shop_report\n", "secret", "list")
 
 	apply("front", "mail", "10.0.0.8/30")
-	p.fails("/shop/front  is skipped, because it would lose a restriction", "app", "rollback", "--group", "shop")
-	p.fails("(?s)lose a restriction of /shop/front.*! app /shop/front.*nothing was changed", "app", "rollback", "--group", "shop", "--revision=2", "--prune")
-	p.fails("(?s)job shop_mail was added later.*would lack app /shop/site.*--force --prune=false", "app", "rollback", "--group", "shop", "--revision=2", "--prune=false")
+	p.succeeds("10.0.0.8/30 → 10.0.0.0/24", "app", "rollback", "--group", "shop")
 
 	s.services = strings.Replace(s.services, "/30", "/32", 1)
-	p.fails("/shop/front is less restricted", "apply", "--rollback", s.file("bad", "good"))
+	p.fails("not rolled back, because .*/shop/front is less restricted", "apply", s.file("bad", "good"))
+	p.fails("Rollback failed: .*/shop/front is less restricted", "apply", "--rollback", s.file("bad", "good"))
 }
 
-// Only a forced rollback changes the data directory or the name of a database.
+// A rollback that hides data from a database, or leaves that of a later service, has a consequence.
 func TestRevisionsRollBackDatabase(t *testing.T) {
 	c := startRevisionCluster(t)
 	if c == nil {
@@ -223,25 +220,44 @@ func TestRevisionsRollBackDatabase(t *testing.T) {
 	}
 	apply("1", "db", "/data/a")
 	apply("1", "db", "/data/b", "--accept=leave-data:/shop/db")
-	p.fails("(?s)/shop/db  is skipped, because it may start without its data in /data.*nothing was changed", "app", "rollback", "--group", "shop")
-
-	apply("2", "pg", "/data/b")
-	const forced = "app rollback --group /shop --revision=2 --force --prune"
-	for _, flag := range []string{"--yes", "--prune"} {
-		p.fails("nothing was changed, because the project would lack app /shop/db.*"+forced, "app", "rollback", "--group", "shop", flag)
-	}
+	p.fails("(?s)nothing was changed.*--accept=leave-data:/shop/db", "app", "rollback", "--group", "shop")
 	var next struct{ Key string }
 	c.marathon.request("GET", "/v2/revisions/shop?newKey=true", "", http.StatusOK, &next)
-	c.marathon.request("POST", "/v2/operations", `{"kind": "apply", "revision": {"group": "/shop", "restores": 2, "key": "`+next.Key+`"}}`, http.StatusConflict, nil)
-	s.awaitApps("2 good", "web")
-	p.succeeds("/shop/pg: deleted", strings.Fields(forced)...)
+	c.marathon.request("POST", "/v2/operations", `{"kind": "apply", "revision": {"group": "/shop", "restores": 1, "key": "`+next.Key+`"}}`, http.StatusConflict, nil)
+
+	apply("2", "pg", "/data/b")
+	p.fails("app /shop/db would run again in addition to the later app /shop/pg", "app", "rollback", "--group", "shop")
+	p.succeeds("/shop/pg: deleted", "app", "rollback", "--group", "shop", "--prune")
 	p.succeeds("PGDATA=/data/b", "exec", "shop/db", "--", "env")
 
-	// A skipped removal also makes a rollback partial, so the next one has the same target.
 	s.services = strings.Replace(s.services, "pg:", "db:", 1) + `, cache: {BASE, command: sleep 1000, volumes: ["/cache"], healthcheck: {test: "true", ONCE}}`
 	p.succeeds("", "apply", s.file("3", "good"))
-	p.fails("skipped app /shop/cache.*--revision=4 --force --prune", "app", "rollback", "--group", "shop", "--prune")
+	p.fails("--accept=leave-data:/shop/cache", "app", "rollback", "--group", "shop", "--prune")
 	p.succeeds("(?s)restoring revision 4 .*/shop/cache: deleted", "app", "rollback", "--group", "shop", "--prune", "--force")
+	p.succeeds("PGDATA: /data/b → /data/a", "app", "rollback", "--group", "shop", "--force")
+}
+
+// A project without revisions, as after an upgrade, can return from its first one. A rollback of only a secret fails.
+func TestFirstRevisionRollsBack(t *testing.T) {
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	p, exported := s.commands, filepath.Join(s.folder, "former")
+	p.succeeds("", "apply", s.file("1", "good"))
+	p.succeeds("", "export", "--dir="+exported)
+	p.succeeds("", "app", "delete", "--group", "shop")
+	p.await("^$", "app", "list", "-o", "name")
+	p.succeeds("", "apply", exported+"/apps", exported+"/jobs")
+	p.succeeds("", "apply", s.file("2", "good"))
+	p.succeeds(`(?m)^1 +\S+ +worked +- +found running`, "app", "versions", "--group", "shop")
+	p.succeeds("job shop_report: restored", "app", "rollback", "--group", "shop")
+	s.has("1 good")
+
+	p.succeeds("", "apply", s.file("1", "good2"))
+	p.fails("troupe secret rollback shop/key", "app", "rollback", "--group", "shop")
+	p.fails("troupe secret rollback shop/key", "app", "rollback", "shop/web")
 }
 
 // A saved plan is a revision, and undoes no later change. A job that becomes an app stays until the app has succeeded.

@@ -32,7 +32,7 @@ func TestFailedUpdates(t *testing.T) {
 	began := time.Now()
 	app(6, "web: failed 3 times: Command exited with status 1\n  > starting\n  > config.yaml: no such file\n"+
 		"The 3 old instances still serve. Fix it",
-		"update", "web", "--command=echo starting; echo config.yaml: no such file >&2; exit 1")
+		"update", "web", "--rollback=false", "--command=echo starting; echo config.yaml: no such file >&2; exit 1")
 	if took := time.Since(began); took > 15*time.Second {
 		t.Errorf("the command took %v to notice", took)
 	}
@@ -56,6 +56,9 @@ func TestFailedUpdates(t *testing.T) {
 		t.Errorf("a rollback leads to %+v, want the tasks %v", after, before)
 	}
 
+	app(6, "Restored version", "update", "web", "--command=exit 4")
+	serving("after a default rollback")
+
 	// The advice also works after a timeout. No agent has this much memory.
 	app(6, "update again, or go back: troupe app rollback /web", "update", "web", "--mem=99999999", "--timeout=1s")
 	file := filepath.Join(t.TempDir(), "web.json")
@@ -66,7 +69,7 @@ func TestFailedUpdates(t *testing.T) {
 	app(0, "", "rollback", "web")
 	serving("after a timeout")
 
-	app(6, "still serve", "update", "web", "--command=exit 3")
+	app(6, "still serve", "update", "web", "--rollback=false", "--command=exit 3")
 	began = time.Now()
 	app(0, "replacing the deployment in progress, because its new instances fail", "update", "web", "--command=exec sleep 2000")
 	if took := time.Since(began); took < 10*time.Second {

@@ -114,7 +114,7 @@ func TestSecondHost(t *testing.T) {
 		t.Fatalf("the instances are at %v", places)
 	}
 	serves(second.Await)
-	if output, status, _ := first.Run(asUser("troupe app update web --image=nginx:1.29")); status != 6 || !strings.Contains(output, "The 2 old instances still serve.") {
+	if output, status, _ := first.Run(asUser("troupe app update web --rollback=false --image=nginx:1.29")); status != 6 || !strings.Contains(output, "The 2 old instances still serve.") {
 		t.Errorf("a bad update: status %d, %s", status, output)
 	}
 	serves(second.MustRun)

@@ -233,6 +233,8 @@ const everydayCommands = `set -ex
 	troupe apply trial.json || status=$?
 	[ $status = 6 ]
 	troupe why /trial/web | grep trial
+	define two
+	troupe apply trial.json
 	troupe app rollback trial/web
 	troupe app show trial/web -o json | grep 'build one'
 	troupe app delete trial/web

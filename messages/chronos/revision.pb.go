@@ -298,9 +298,7 @@ func (x *PrepareRevision) GetAcceptance() *consequence.Acceptance {
 type RevisionPrepared struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The jobs that the commit would change.
-	Changes []*PlannedJob `protobuf:"bytes,1,rep,name=changes" json:"changes,omitempty"`
-	// Why a rollback leaves a job as it is, by its name.
-	Skipped       map[string]string `protobuf:"bytes,2,rep,name=skipped" json:"skipped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Changes       []*PlannedJob `protobuf:"bytes,1,rep,name=changes" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -338,13 +336,6 @@ func (*RevisionPrepared) Descriptor() ([]byte, []int) {
 func (x *RevisionPrepared) GetChanges() []*PlannedJob {
 	if x != nil {
 		return x.Changes
-	}
-	return nil
-}
-
-func (x *RevisionPrepared) GetSkipped() map[string]string {
-	if x != nil {
-		return x.Skipped
 	}
 	return nil
 }
@@ -517,13 +508,9 @@ const file_chronos_revision_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
 	"\n" +
 	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +
-	"acceptance\"\xcd\x01\n" +
+	"acceptance\"N\n" +
 	"\x10RevisionPrepared\x124\n" +
-	"\achanges\x18\x01 \x03(\v2\x1a.troupe.chronos.PlannedJobR\achanges\x12G\n" +
-	"\askipped\x18\x02 \x03(\v2-.troupe.chronos.RevisionPrepared.SkippedEntryR\askipped\x1a:\n" +
-	"\fSkippedEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"d\n" +
+	"\achanges\x18\x01 \x03(\v2\x1a.troupe.chronos.PlannedJobR\achangesJ\x04\b\x02\x10\x03\"d\n" +
 	"\fFindRevision\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12,\n" +
@@ -551,7 +538,7 @@ func file_chronos_revision_proto_rawDescGZIP() []byte {
 	return file_chronos_revision_proto_rawDescData
 }
 
-var file_chronos_revision_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chronos_revision_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_chronos_revision_proto_goTypes = []any{
 	(*RevisionRecord)(nil),         // 0: troupe.chronos.RevisionRecord
 	(*PrepareRevision)(nil),        // 1: troupe.chronos.PrepareRevision
@@ -559,30 +546,28 @@ var file_chronos_revision_proto_goTypes = []any{
 	(*FindRevision)(nil),           // 3: troupe.chronos.FindRevision
 	(*RevisionFound)(nil),          // 4: troupe.chronos.RevisionFound
 	nil,                            // 5: troupe.chronos.RevisionRecord.RefusalsEntry
-	nil,                            // 6: troupe.chronos.RevisionPrepared.SkippedEntry
-	nil,                            // 7: troupe.chronos.RevisionFound.RefusalsEntry
-	(*Job)(nil),                    // 8: troupe.chronos.Job
-	(*local.Caller)(nil),           // 9: troupe.local.Caller
-	(*consequence.Acceptance)(nil), // 10: troupe.consequence.Acceptance
-	(*PlannedJob)(nil),             // 11: troupe.chronos.PlannedJob
+	nil,                            // 6: troupe.chronos.RevisionFound.RefusalsEntry
+	(*Job)(nil),                    // 7: troupe.chronos.Job
+	(*local.Caller)(nil),           // 8: troupe.local.Caller
+	(*consequence.Acceptance)(nil), // 9: troupe.consequence.Acceptance
+	(*PlannedJob)(nil),             // 10: troupe.chronos.PlannedJob
 }
 var file_chronos_revision_proto_depIdxs = []int32{
-	8,  // 0: troupe.chronos.RevisionRecord.jobs:type_name -> troupe.chronos.Job
-	9,  // 1: troupe.chronos.RevisionRecord.author:type_name -> troupe.local.Caller
+	7,  // 0: troupe.chronos.RevisionRecord.jobs:type_name -> troupe.chronos.Job
+	8,  // 1: troupe.chronos.RevisionRecord.author:type_name -> troupe.local.Caller
 	5,  // 2: troupe.chronos.RevisionRecord.refusals:type_name -> troupe.chronos.RevisionRecord.RefusalsEntry
-	8,  // 3: troupe.chronos.RevisionRecord.former:type_name -> troupe.chronos.Job
-	8,  // 4: troupe.chronos.PrepareRevision.jobs:type_name -> troupe.chronos.Job
-	9,  // 5: troupe.chronos.PrepareRevision.caller:type_name -> troupe.local.Caller
-	10, // 6: troupe.chronos.PrepareRevision.acceptance:type_name -> troupe.consequence.Acceptance
-	11, // 7: troupe.chronos.RevisionPrepared.changes:type_name -> troupe.chronos.PlannedJob
-	6,  // 8: troupe.chronos.RevisionPrepared.skipped:type_name -> troupe.chronos.RevisionPrepared.SkippedEntry
-	9,  // 9: troupe.chronos.FindRevision.caller:type_name -> troupe.local.Caller
-	7,  // 10: troupe.chronos.RevisionFound.refusals:type_name -> troupe.chronos.RevisionFound.RefusalsEntry
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	7,  // 3: troupe.chronos.RevisionRecord.former:type_name -> troupe.chronos.Job
+	7,  // 4: troupe.chronos.PrepareRevision.jobs:type_name -> troupe.chronos.Job
+	8,  // 5: troupe.chronos.PrepareRevision.caller:type_name -> troupe.local.Caller
+	9,  // 6: troupe.chronos.PrepareRevision.acceptance:type_name -> troupe.consequence.Acceptance
+	10, // 7: troupe.chronos.RevisionPrepared.changes:type_name -> troupe.chronos.PlannedJob
+	8,  // 8: troupe.chronos.FindRevision.caller:type_name -> troupe.local.Caller
+	6,  // 9: troupe.chronos.RevisionFound.refusals:type_name -> troupe.chronos.RevisionFound.RefusalsEntry
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_chronos_revision_proto_init() }
@@ -598,7 +583,7 @@ func file_chronos_revision_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronos_revision_proto_rawDesc), len(file_chronos_revision_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -169,7 +169,7 @@ type Revision struct {
 	OperationId string `protobuf:"bytes,12,opt,name=operation_id,json=operationId" json:"operation_id,omitempty"`
 	// See RevisionRequest.
 	AwaitedRemovals []string `protobuf:"bytes,13,rep,name=awaited_removals,json=awaitedRemovals" json:"awaited_removals,omitempty"`
-	// For a rollback: the apps and jobs that it hasn't restored or removed. Only the IDs of apps begin with a slash.
+	// For a rollback of version 0.4.0: the apps and jobs that it hasn't restored or removed.
 	Skipped []string `protobuf:"bytes,14,rep,name=skipped" json:"skipped,omitempty"`
 	// It comes from exactly the files that the user has named. Absent for the command of 0.4.0, which also read override files.
 	ExactFiles *bool `protobuf:"varint,15,opt,name=exact_files,json=exactFiles" json:"exact_files,omitempty"`
@@ -424,8 +424,6 @@ type RevisionRequest struct {
 	AwaitedRemovals []string `protobuf:"bytes,7,rep,name=awaited_removals,json=awaitedRemovals" json:"awaited_removals,omitempty"`
 	// The number of a revision to restore. Marathon then determines `apps`, and the changes of the operation.
 	Restores uint32 `protobuf:"varint,8,opt,name=restores" json:"restores,omitempty"`
-	// The jobs and removals that the rollback skips. Marathon adds the apps that it skips itself.
-	Skipped []string `protobuf:"bytes,9,rep,name=skipped" json:"skipped,omitempty"`
 	// See Revision. A rollback has the value of the restored revision.
 	ExactFiles    bool `protobuf:"varint,10,opt,name=exact_files,json=exactFiles" json:"exact_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -518,13 +516,6 @@ func (x *RevisionRequest) GetRestores() uint32 {
 	return 0
 }
 
-func (x *RevisionRequest) GetSkipped() []string {
-	if x != nil {
-		return x.Skipped
-	}
-	return nil
-}
-
 func (x *RevisionRequest) GetExactFiles() bool {
 	if x != nil {
 		return x.ExactFiles
@@ -539,9 +530,7 @@ type FindRevisions struct {
 	// Asks for RevisionsFound.key.
 	NewKey bool `protobuf:"varint,2,opt,name=new_key,json=newKey" json:"new_key,omitempty"`
 	// Asks for the plan of a rollback to the revision with this number; 0: to the former one.
-	Rollback *uint32 `protobuf:"varint,3,opt,name=rollback" json:"rollback,omitempty"`
-	// The rollback skips no app.
-	Force         bool          `protobuf:"varint,4,opt,name=force" json:"force,omitempty"`
+	Rollback      *uint32       `protobuf:"varint,3,opt,name=rollback" json:"rollback,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -596,13 +585,6 @@ func (x *FindRevisions) GetRollback() uint32 {
 		return *x.Rollback
 	}
 	return 0
-}
-
-func (x *FindRevisions) GetForce() bool {
-	if x != nil {
-		return x.Force
-	}
-	return false
 }
 
 func (x *FindRevisions) GetCaller() *local.Caller {
@@ -759,9 +741,7 @@ type RestoredApp struct {
 	// Absent if the app was deleted.
 	Before *App `protobuf:"bytes,1,opt,name=before" json:"before,omitempty"`
 	// Absent for an app that a later revision has added. It stays unless the request removes it.
-	After *App `protobuf:"bytes,2,opt,name=after" json:"after,omitempty"`
-	// Why only a forced rollback restores or removes the app; empty if there is no obstacle.
-	Skipped       string `protobuf:"bytes,3,opt,name=skipped" json:"skipped,omitempty"`
+	After         *App `protobuf:"bytes,2,opt,name=after" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -810,13 +790,6 @@ func (x *RestoredApp) GetAfter() *App {
 	return nil
 }
 
-func (x *RestoredApp) GetSkipped() string {
-	if x != nil {
-		return x.Skipped
-	}
-	return ""
-}
-
 var File_marathon_revision_proto protoreflect.FileDescriptor
 
 const file_marathon_revision_proto_rawDesc = "" +
@@ -862,7 +835,7 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\x06images\x18\x03 \x03(\tR\x06images\x12\x18\n" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12%\n" +
 	"\x0eformer_version\x18\x05 \x01(\tR\rformerVersion\x12\x18\n" +
-	"\aawaited\x18\x06 \x01(\bR\aawaited\"\xa0\x02\n" +
+	"\aawaited\x18\x06 \x01(\bR\aawaited\"\x8c\x02\n" +
 	"\x0fRevisionRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -871,17 +844,16 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\fchanged_jobs\x18\x05 \x03(\tR\vchangedJobs\x12\x18\n" +
 	"\asecrets\x18\x06 \x03(\tR\asecrets\x12)\n" +
 	"\x10awaited_removals\x18\a \x03(\tR\x0fawaitedRemovals\x12\x1a\n" +
-	"\brestores\x18\b \x01(\rR\brestores\x12\x18\n" +
-	"\askipped\x18\t \x03(\tR\askipped\x12\x1f\n" +
+	"\brestores\x18\b \x01(\rR\brestores\x12\x1f\n" +
 	"\vexact_files\x18\n" +
 	" \x01(\bR\n" +
-	"exactFiles\"\xa5\x01\n" +
+	"exactFilesJ\x04\b\t\x10\n" +
+	"\"\x95\x01\n" +
 	"\rFindRevisions\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
 	"\anew_key\x18\x02 \x01(\bR\x06newKey\x12!\n" +
-	"\brollback\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\brollback\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xd3\x01\n" +
+	"\brollback\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\brollback\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06callerJ\x04\b\x04\x10\x05\"\xd3\x01\n" +
 	"\x0eRevisionsFound\x127\n" +
 	"\trevisions\x18\x01 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\x12\x1a\n" +
 	"\bmodified\x18\x02 \x03(\tR\bmodified\x12\x10\n" +
@@ -892,11 +864,10 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\fRollbackPlan\x125\n" +
 	"\brevision\x18\x01 \x01(\v2\x19.troupe.marathon.RevisionR\brevision\x120\n" +
 	"\x04apps\x18\x02 \x03(\v2\x1c.troupe.marathon.RestoredAppR\x04apps\x12\x1a\n" +
-	"\breleases\x18\x03 \x03(\tR\breleases\"\x81\x01\n" +
+	"\breleases\x18\x03 \x03(\tR\breleases\"m\n" +
 	"\vRestoredApp\x12,\n" +
 	"\x06before\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x06before\x12*\n" +
-	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05after\x12\x18\n" +
-	"\askipped\x18\x03 \x01(\tR\askippedBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05afterJ\x04\b\x03\x10\x04BBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_marathon_revision_proto_rawDescOnce sync.Once

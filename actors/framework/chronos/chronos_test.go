@@ -385,7 +385,7 @@ func (w *world) see(effects actortest.Effects) {
 				fmt.Fprintf(&w.out, "took %s: refusal %q, jobs %v, overridden %t\n", step.Id, result.Refusal, result.Jobs, result.Overridden)
 			}
 		case *pb.RevisionPrepared:
-			fmt.Fprintln(&w.out, len(msg.Changes), "changes, skipped", msg.Skipped)
+			fmt.Fprintln(&w.out, len(msg.Changes), "changes")
 		case *pb.RevisionFound:
 			fmt.Fprintln(&w.out, "committed", msg.Committed, "overridden", msg.Overridden, "refused", msg.Refusals, "modified", msg.Modified)
 		case *pb.GroupChanged:

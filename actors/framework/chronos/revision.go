@@ -11,7 +11,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/references"
@@ -50,11 +52,10 @@ func (c *Chronos) prepareRevision(s *framework.Session, msg *pb.PrepareRevision)
 	}
 	prepared := &pb.RevisionPrepared{}
 	if msg.Restores != "" {
-		earlier := c.revision(msg.Group, msg.Restores)
-		if !earlier.GetCommitted() {
-			return noSuchRevision(msg.Group)
+		var refused *pb.Refused
+		if r.Jobs, refused = c.restoredJobs(msg); refused != nil {
+			return refused
 		}
-		r.Jobs, prepared.Skipped = c.restoredJobs(earlier, msg.Force)
 	}
 	if refused := c.admitRevision(s, r); refused != nil {
 		return refused
@@ -118,44 +119,50 @@ func (c *Chronos) admitRevision(s *framework.Session, r *pb.RevisionRecord) (ref
 	return refused
 }
 
-// restoredJobs returns the jobs of a rollback, and why some of them keep their present definitions.
-func (c *Chronos) restoredJobs(earlier *pb.RevisionRecord, force bool) (jobs []*pb.Job, skipped map[string]string) {
-	skipped = map[string]string{}
-	for _, job := range proto.CloneOf(earlier).Jobs {
-		var latest *pb.Job
-		if j := c.jobs[job.Name]; j != nil {
-			latest = definitionOf(j.record.Job)
-			job.Disabled = latest.Disabled
-		}
-		if reason := rollbackObstacle(latest, job); reason != "" && !force {
-			skipped[job.Name] = reason
-			job = latest
-		}
-		if job != nil && job.Group() == earlier.Group {
-			jobs = append(jobs, job)
+// restoredJobs returns the jobs of a rollback, or refuses it. A job that belongs to another group now stays there.
+func (c *Chronos) restoredJobs(msg *pb.PrepareRevision) (jobs []*pb.Job, refused *pb.Refused) {
+	earlier := c.revision(msg.Group, msg.Restores)
+	restored := earlier.GetJobs()
+	if msg.Recorded {
+		isLater := func(r *pb.RevisionRecord) bool { return r.Committed && r.Key > msg.Restores }
+		restored = ordered.First(c.revisions.Get(msg.Group), isLater).GetFormer()
+	} else if !earlier.GetCommitted() {
+		return nil, noSuchRevision(msg.Group)
+	}
+	var all []*consequence.Consequence
+	for _, job := range restored {
+		latest := c.stored(job.Name)
+		if job = proto.CloneOf(job); latest == nil || latest.Group() == msg.Group {
+			job.Disabled = cmp.Or(latest, job).Disabled
+			jobs, all = append(jobs, job), append(all, rollbackConsequences(latest, job)...)
 		}
 	}
-	return jobs, skipped
+	acceptance := msg.Acceptance
+	if msg.Force {
+		acceptance = acceptance.Forced(all)
+	}
+	if missing := acceptance.Missing(all); missing != nil {
+		return nil, &pb.Refused{Status: 409, Code: calls.CodeUnaccepted, Message: consequence.Explain(missing), Consequences: missing}
+	}
+	return jobs, nil
 }
 
-// rollbackObstacle returns why a job is restored only with force; empty if nothing speaks against it.
-func rollbackObstacle(latest, earlier *pb.Job) string {
+// rollbackConsequences compares a job with its earlier definition. latest is nil if the job was deleted.
+func rollbackConsequences(latest, earlier *pb.Job) []*consequence.Consequence {
+	one := func(kind, text string) []*consequence.Consequence {
+		return []*consequence.Consequence{consequence.New(kind, earlier.Name, "job %s %s", earlier.Name, text)}
+	}
 	writes := slices.ContainsFunc(dataVolumes(earlier), func(v *pb.Volume) bool { return v.Mode != "RO" })
 	switch {
 	case latest == nil && writes:
-		return "it was deleted, and would write to its volume again"
+		return one(consequence.RevertImage, "was deleted, and writes again to files that may have changed since")
 	case latest == nil:
-		return ""
-	case latest.Group() != earlier.Group():
-		return "it belongs to another group now"
 	case !slices.EqualFunc(dataVolumes(latest), dataVolumes(earlier), func(a, b *pb.Volume) bool { return proto.Equal(a, b) }):
-		return "its volumes would change"
+		return one(consequence.LeaveData, "gets its earlier volumes")
 	case writes && latest.Container.Image != earlier.Container.Image:
-		return "its image would change on a writable volume"
-	case latest.GetConfined() && !earlier.GetConfined() && !needsNoPrivilege(earlier):
-		return "it would lose a restriction"
+		return one(consequence.RevertImage, "runs its earlier image on files that "+latest.Container.Image+" may have converted")
 	}
-	return ""
+	return nil
 }
 
 func dataVolumes(job *pb.Job) []*pb.Volume {
@@ -189,7 +196,7 @@ func (c *Chronos) keepRevision(r *pb.RevisionRecord) {
 // referToRevision keeps the images of a listed revision.
 func (c *Chronos) referToRevision(r *pb.RevisionRecord) {
 	needed := &references.Definition{Kind: images.Revision, Id: r.Group}
-	for _, job := range r.Jobs {
+	for _, job := range slices.Concat(r.Jobs, r.Former) {
 		if r.Unlisted == 0 && c.config.PublishReferences {
 			needed.Images = append(needed.Images, exposure.ReferencesOfJob(job).Images...)
 		}
@@ -256,7 +263,7 @@ func (c *Chronos) followRevision(s *framework.Session, r *pb.RevisionRecord, lis
 
 // commit changes the jobs of a revision.
 func (c *Chronos) commit(s *framework.Session, r *pb.RevisionRecord) {
-	r.Refusals = map[string]string{}
+	r.Refusals, r.Former = map[string]string{}, c.presentJobs(r)
 	change := func(name string, job *pb.Job) {
 		if slices.Contains(r.Overridden, name) {
 			return
@@ -293,6 +300,30 @@ func (c *Chronos) changePrepared(s *framework.Session, r *pb.RevisionRecord, nam
 	}
 	c.caller, c.versions = nil, versions
 	return refused
+}
+
+// presentJobs returns the definitions of the project's jobs that a revision names, parents first.
+func (c *Chronos) presentJobs(r *pb.RevisionRecord) (jobs []*pb.Job) {
+	names := slices.Clone(r.Remove)
+	for _, job := range r.Jobs {
+		names = append(names, job.Name)
+	}
+	var add func(name string)
+	add = func(name string) {
+		at, job := slices.Index(names, name), c.stored(name)
+		if at < 0 || job == nil || job.Group() != r.Group {
+			return
+		}
+		names = slices.Delete(names, at, at+1)
+		for _, parent := range job.Parents {
+			add(parent)
+		}
+		jobs = append(jobs, definitionOf(job))
+	}
+	for _, name := range slices.Clone(names) {
+		add(name)
+	}
+	return jobs
 }
 
 // overriding handles the request for a single job, and keeps prepared revisions from undoing it. A job that is only disabled or enabled

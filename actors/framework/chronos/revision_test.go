@@ -30,7 +30,7 @@ func revisionKey(number string) string { return "2026-01-01T00:00:0" + number + 
 func (w *world) runRevisions(d *datadriven.TestData) bool {
 	switch d.Cmd {
 	case "prepare":
-		request := &pb.PrepareRevision{Group: "/shop", Key: revisionKey(d.CmdArgs[0].Key), Force: d.HasArg("force")}
+		request := &pb.PrepareRevision{Group: "/shop", Key: revisionKey(d.CmdArgs[0].Key), Force: d.HasArg("force"), Recorded: d.HasArg("recorded")}
 		if d.CmdArgs[0].Key == "k" {
 			request.Key, request.ForSteps = "k", true
 		}

@@ -61,6 +61,11 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 		}
 		return m.requireFor(deployer, requestedApps(msg)...)
 	case *pb.StartOperation:
+		if msg.Deployment != "" {
+			if refused := m.requireForDeployment(deployer, msg.Deployment); refused != nil {
+				return refused
+			}
+		}
 		named := slices.Concat(requestedApps(&pb.ChangeApps{Changes: msg.Changes}), msg.Remove, msg.Apps)
 		return cmp.Or(m.requireFor(deployer, named...), m.require(deployer, append(optional(msg.Group), optional(msg.Revision.GetGroup())...)...))
 	case *pb.FindRevisions:

@@ -183,6 +183,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 		m.noteFailed(a)
 		m.handle(a, rollout.Rejected{})
 	}
+	m.rejectCrashing(s, a)
 	a.queue.crashed = false
 	if c.After == nil {
 		if c.Before != nil {

@@ -44,7 +44,7 @@
 //
 //	messages and state     marathon.go, app.go, instance.go, restore.go, write.go
 //	requests               change.go, group.go, declare.go, access.go, limits.go, confined.go, gift.go
-//	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go, stall.go, watch.go
+//	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go, rollback.go, stall.go, watch.go
 //	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go
 //	members of databases   member.go, primary.go, memberhealth.go, memberrun.go
 //	waiting tasks          demand.go, queue.go, formerqueue.go, role.go, volumewait.go

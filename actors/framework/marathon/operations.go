@@ -64,6 +64,9 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 		m.refuseChange(s, groupOf(msg.Changes), refused)
 		return
 	}
+	if msg.Deployment != "" {
+		m.cancelOperationsOf(msg.Deployment)
+	}
 	for earlier := range m.operations.open.Values() {
 		if operation.Supersede(earlier, op) {
 			m.keepOperation(earlier)
@@ -87,15 +90,17 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 // checkOperation responds to a dry run, which has no consequences.
 func (m *Marathon) checkOperation(s *framework.Session, msg *pb.StartOperation) {
 	msg.Acceptance = nil
-	if _, _, refused := m.newOperation(s, msg); refused != nil {
+	if _, op, refused := m.newOperation(s, msg); refused != nil {
 		s.Reply(refused)
+	} else if msg.Kind == pb.StartOperation_ROLLBACK { // Its sender doesn't know what it changes.
+		m.answerWithOperations(s, op)
 	} else {
 		s.Reply(&pb.OperationsFound{})
 	}
 }
 
-// newOperation also returns the revision that the request starts, if there is one.
-func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*pb.Revision, *pb.Operation, *pb.Refused) {
+// newOperation also returns the revisions that the request adds.
+func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) ([]*pb.Revision, *pb.Operation, *pb.Refused) {
 	if msg.Revision != nil {
 		return m.newRevision(s, msg)
 	}
@@ -111,7 +116,9 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*
 	}
 	op, refused := operation.New(msg, planned, appsView{m, s})
 	if refused == nil && msg.Kind != pb.StartOperation_APPLY {
-		refused = m.refuseOperation(s, msg.Acceptance, op)
+		if refused = m.refuseOperation(s, msg.Acceptance, op); msg.Kind == pb.StartOperation_ROLLBACK {
+			refused = refuseRollback(msg, refused, operation.Consequences(op.Parts[0].Targets, appsView{m, s}))
+		}
 	}
 	return nil, op, refused
 }
@@ -198,11 +205,10 @@ func (m *Marathon) takeStep(s *framework.Session, step operation.Step) (begun *p
 		}
 	}
 	for _, cancel := range step.Cancel {
-		if refused = m.authorize(cancel); refused == nil {
-			refused = m.dismissByForce(s, m.deployments.Get(cancel.Id))
-		}
-		if refused != nil {
-			break
+		if d := m.deployments.Get(cancel.Id); d != nil && refused == nil { // The change may have replaced it.
+			if refused = m.authorize(cancel); refused == nil {
+				refused = m.dismissByForce(s, d)
+			}
 		}
 	}
 	for _, id := range step.Retry {
@@ -213,15 +219,21 @@ func (m *Marathon) takeStep(s *framework.Session, step operation.Step) (begun *p
 	return begun, refused
 }
 
-func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.AppsChanged, *pb.Refused) {
-	msg := step.Change
-	changes, refused := m.changesOf(msg)
+// admitStep returns the changes of a step, or refuses them.
+func (m *Marathon) admitStep(step operation.Step) ([]definition.Change, *pb.Refused) {
+	changes, refused := m.changesOf(step.Change)
 	if refused == nil && step.IsAutomatic {
 		refused = m.checkRestrictionsStay(changes)
 	}
 	if refused == nil {
-		refused = m.admit(&refusal.Problems{}, changes, m.groups, msg.Force)
+		refused = m.admit(&refusal.Problems{}, changes, m.groups, step.Change.Force)
 	}
+	return changes, refused
+}
+
+func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.AppsChanged, *pb.Refused) {
+	msg := step.Change
+	changes, refused := m.admitStep(step)
 	if refused != nil {
 		return nil, refused
 	}
@@ -230,22 +242,8 @@ func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.Ap
 	}
 	m.sendChangeEvents(s, changes, msg.ClientIp, msg.Uri)
 	d := m.deploy(s, changes, groupOf(msg.Changes), msg.MinRunningTime)
+	m.noteSecretRestart(changes, d.GetVersion(), step.Secrets)
 	return &pb.AppsChanged{DeploymentId: d.GetId(), Version: d.GetVersion()}, nil
-}
-
-// checkRestrictionsStay refuses an automatic rollback that would lift a restriction; halt explains why. An app that is recreated after a
-// rename is compared with the apps that the rollback deletes.
-func (m *Marathon) checkRestrictionsStay(changes []definition.Change) *pb.Refused {
-	for _, restored := range changes {
-		for _, c := range changes {
-			isReplaced := c.ID == restored.ID || restored.Before == nil && c.After == nil
-			if restored.After != nil && c.Before != nil && isReplaced && losesProtection(c.Before, restored.After) {
-				return refusal.Conflict("the previous definition of %s is less restricted. Apply a corrected definition. "+
-					"To give up the new restrictions instead, such as a password: troupe app cancel %s", restored.ID, c.ID)
-			}
-		}
-	}
-	return nil
 }
 
 func (m *Marathon) keepOperation(op *pb.Operation) {
@@ -467,8 +465,6 @@ func (v appsView) Deployment(id string) *pb.Deployment {
 func (v appsView) Abort(deploymentID string) *pb.Abort {
 	return ordered.First(v.m.aborts(), func(abort *pb.Abort) bool { return abort.GetDeploymentId() == deploymentID })
 }
-
-func (v appsView) Replaced(id string) *pb.App { return v.m.replacedBy(id) }
 
 func (v appsView) HasActiveRelease(deploymentID string) bool {
 	v.m.watches.read(deploymentID)

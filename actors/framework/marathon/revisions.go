@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -67,7 +68,7 @@ func (m *Marathon) findRevisions(s *framework.Session, msg *pb.FindRevisions) {
 	}
 	if msg.Rollback != nil {
 		var refused *pb.Refused
-		if found.Rollback, refused = p.PlanRollback(msg.GetRollback(), msg.Force, view); refused != nil {
+		if found.Rollback, refused = p.PlanRollback(msg.GetRollback(), view); refused != nil {
 			s.Reply(refused)
 			return
 		}
@@ -80,28 +81,30 @@ func (m *Marathon) findRevisions(s *framework.Session, msg *pb.FindRevisions) {
 	s.Reply(found)
 }
 
-// newRevision returns the revision of a request with its operation, or why it can't start.
-func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*pb.Revision, *pb.Operation, *pb.Refused) {
+// newRevision returns the operation of a request, or why it can't start. Its revision is the last of the returned ones.
+func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) ([]*pb.Revision, *pb.Operation, *pb.Refused) {
 	if refused := m.admitRevision(s, msg); refused != nil {
 		return nil, nil, refused
 	}
 	m.followRevision(s, msg.Revision.Group)
 	p, view := m.project(msg.Revision.Group), appsView{m, s}
+	var consequences []*consequence.Consequence
 	if msg.Revision.Restores != 0 {
-		plan, refused := p.PlanRollback(msg.Revision.Restores, msg.Settings.GetForce(), view)
-		if refused != nil {
+		var refused *pb.Refused
+		if msg, consequences, refused = p.Restoring(msg, view); refused != nil {
 			return nil, nil, refused
 		}
-		if refused := operation.CheckRollback(plan, msg.Remove); refused != nil {
-			return nil, nil, refused
-		}
-		msg = withRestoredApps(msg, plan)
 	}
+	started := p.Unrecorded(msg, view)
+	p = operation.Project{ProjectRecord: &pb.ProjectRecord{Group: p.Group, Revisions: slices.Concat(p.Revisions, started)}}
 	next, refused := p.Next(msg, view)
 	if refused != nil {
 		return nil, nil, refused
 	}
 	planned, refused := m.planOperation(s, msg)
+	if next.Restores != 0 {
+		refused = refuseRollback(msg, refused, consequences)
+	}
 	if refused != nil {
 		return nil, nil, refused
 	}
@@ -113,25 +116,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 	if refused == nil {
 		op.Baselines = p.Baselines(next, view)
 	}
-	return next, op, refused
-}
-
-// withRestoredApps returns a copy of a request with the changes of a rollback.
-func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) *pb.StartOperation {
-	msg = proto.CloneOf(msg)
-	for _, a := range plan.Revision.Apps {
-		msg.Revision.Apps = append(msg.Revision.Apps, a.Id)
-	}
-	for _, a := range plan.Apps {
-		switch {
-		case a.After == nil:
-		case a.Skipped != "":
-			msg.Revision.Skipped = append(msg.Revision.Skipped, a.After.GetId())
-		default:
-			msg.Changes = append(msg.Changes, &pb.AppChange{App: a.After, Kind: pb.AppChange_RESTORE, AcceptedWriters: msg.Revision.Apps})
-		}
-	}
-	return msg
+	return append(started, next), op, refused
 }
 
 func (m *Marathon) admitRevision(s *framework.Session, msg *pb.StartOperation) *pb.Refused {
@@ -162,11 +147,13 @@ func (m *Marathon) admitRevision(s *framework.Session, msg *pb.StartOperation) *
 	return m.checkName(asked.Group)
 }
 
-// startRevision adds a revision whose operation has begun.
-func (m *Marathon) startRevision(s *framework.Session, next *pb.Revision, op *pb.Operation) {
+// startRevision adds the result of newRevision, whose operation has begun.
+func (m *Marathon) startRevision(s *framework.Session, added []*pb.Revision, op *pb.Operation) {
 	p := m.project(op.Request.Revision.Group)
-	next.OperationId = op.Id
-	p.Start(next)
+	for _, r := range added {
+		p.Start(r)
+	}
+	p.Last().OperationId = op.Id
 	p.Follow(op, appsView{m, s})
 	m.keepProject(p)
 }
@@ -331,17 +318,4 @@ func (v appsView) Condition(id string) operation.Condition {
 		return operation.Deploying
 	}
 	return operation.Works
-}
-
-func (appsView) LiftsRestrictions(latest, earlier *pb.App) bool {
-	return losesProtection(latest, earlier)
-}
-
-func (v appsView) SeparationWarning(latest, earlier *pb.App) string {
-	return v.m.volumeView().SeparationWarning(definition.Change{ID: latest.GetId(), Before: latest, After: earlier})
-}
-
-func (appsView) TakesOver(restored *pb.RestoredApp, other *pb.App) bool {
-	id := restored.After.GetId()
-	return operation.Successors(other, map[string]*pb.App{id: restored.Before}, map[string]*pb.App{id: restored.After}) != nil
 }

@@ -50,7 +50,7 @@ func TestStoredProject(t *testing.T) {
 	}
 }
 
-// An app that has become confined is skipped by a rollback, and stays confined in a forced one.
+// An app that has become confined stays confined in a rollback.
 func TestRollbackOfConfinedApp(t *testing.T) {
 	w := &world{t: t, settings: marathon.Config{PublishReferences: true}}
 	w.start(false)
@@ -61,31 +61,25 @@ func TestRollbackOfConfinedApp(t *testing.T) {
 		w.receive(client, request)
 		return lastSent[*pb.RevisionsFound](w)
 	}
-	start := func(restores uint32, force bool, changes ...*pb.AppChange) *pb.Revision {
+	start := func(restores uint32, changes ...*pb.AppChange) {
 		key := find(&pb.FindRevisions{NewKey: true}).Key
 		w.receive(client, &pb.StartOperation{
-			Changes: changes, Settings: &pb.ChangeApps{Force: force},
+			Changes:  changes,
 			Revision: &pb.RevisionRequest{Group: "/shop", Key: key, Apps: []string{"/shop/web"}, Restores: restores},
 		})
 		all := find(&pb.FindRevisions{}).Revisions
 		if len(all) == 0 || all[0].Key != key || all[0].State != pb.Revision_COMMITTED {
 			t.Fatalf("got the revisions %v after:\n%s", all, &w.out)
 		}
-		return all[0]
 	}
 	for n, image := range []string{"web:1", "web:2"} {
-		start(0, false, &pb.AppChange{Whole: true, App: &pb.App{
+		start(0, &pb.AppChange{Whole: true, App: &pb.App{
 			Id: new("/shop/web"), Instances: new(int32(0)), Confined: new(n > 0),
 			Container: &pb.Container{Type: new("DOCKER"), Docker: &pb.Docker{Image: &image}}, Networks: []*pb.Network{{Mode: new("container/bridge")}},
 		}})
 	}
-	if got := start(1, false).Skipped; !slices.Equal(got, []string{"/shop/web"}) {
-		t.Errorf("the rollback has skipped %q, want /shop/web", got)
-	}
-	planned := find(&pb.FindRevisions{Rollback: new(uint32(1)), Force: true}).Rollback.Apps[0].After
-	if got := start(1, true).Skipped; got != nil {
-		t.Errorf("the forced rollback has skipped %q", got)
-	}
+	planned := find(&pb.FindRevisions{Rollback: new(uint32(1))}).Rollback.Apps[0].After
+	start(1)
 	w.receive(client, &pb.FindApps{Id: "/shop/web"})
 	for name, got := range map[string]*pb.App{"planned": planned, "stored": lastSent[*pb.AppsFound](w).Apps[0].App} {
 		if !got.GetConfined() || got.Container.Docker.GetImage() != "web:1" {

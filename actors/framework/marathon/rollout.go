@@ -109,6 +109,7 @@ func (m *Marathon) countFailure(s *framework.Session, i *instance) {
 		a.ready = a.readyInstances()
 	}
 	a.record.Failures, a.queue.crashed = new(a.record.GetFailures()+1), !i.ranFor(s, provenTime)
+	m.noteEarlyCrash(s, a)
 	m.keep(a)
 	m.handle(a, a.failure(i.taskID))
 }

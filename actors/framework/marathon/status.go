@@ -134,7 +134,7 @@ func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
 }
 
 func (m *Marathon) historyOf(a *app) operation.History {
-	h := operation.History{Failed: slices.Clone(a.record.GetFailed()), Images: map[string][]string{}}
+	h := operation.History{Failed: slices.Clone(a.record.GetFailed()), Crashed: a.record.Crashed, Images: map[string][]string{}}
 	for _, def := range slices.Backward(a.record.GetVersions()) {
 		if definition.Absent(def) {
 			h.DeletedAt = cmp.Or(h.DeletedAt, def.GetVersion())

@@ -110,16 +110,20 @@ func (d *diagnosis) explainFailure(isBlocking bool) {
 	age := units.FormatAge(d.s.Now().Sub(parseMoment(last.GetTimestamp()).time()))
 	one := d.note(appstate.Failed, fmt.Sprintf("the last finished instance, %s ago on %s, ended as %s: %s", age, host, last.GetState(), message))
 	one.OfTask(last.GetTaskId()).Blocking = isBlocking
-	const back = "Or restore an earlier version"
+	adviseWithRollback := func(advice string) {
+		if one.Advise(advice); d.earlierWorking(d.a) != nil {
+			one.Then("Or restore an earlier version", reason.RollBack, id)
+		}
+	}
 	switch cause := end.GetCause(); { // A container that hasn't started has no output.
 	case cause == termination.NoSpaceForImage:
-		one.Advise("Free space on the disk of the host.").Then(back, reason.RollBack, id)
+		adviseWithRollback("Free space on the disk of the host.")
 	case cause == termination.HostMemory:
 		one.Then("Find the tasks that use the most memory", reason.ListUsage)
 	case end.LacksImage():
-		one.Advise("Check the name of the image, and that the host can reach the registry and has its credentials.").Then(back, reason.RollBack, id)
+		adviseWithRollback("Check the name of the image, and that the host can reach the registry and has its credentials.")
 	case end.NeverStarted():
-		one.Advise("Correct the setting that the message names.").Then(back, reason.RollBack, id)
+		adviseWithRollback("Correct the setting that the message names.")
 	default:
 		logs := reason.AppLogs // They include the last failed instance only while one is missing.
 		if len(d.a.instances) >= max(1, int(d.status.App.GetInstances())) {

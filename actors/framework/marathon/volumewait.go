@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -81,19 +82,26 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 		return "", ""
 	case first == nil && (why == placement.InsufficientCpus || why == placement.InsufficientMemory):
 		host := d.dueInstances()[0].agent.Host
-		return fmt.Sprintf("%s has its volumes, but not enough free %s; free some there, or roll back with `troupe app rollback %s`", host, lacks, d.appID()), lacks
+		return fmt.Sprintf("%s has its volumes, but not enough free %s; free some there%s", host, lacks, m.smallerVersion(d)), lacks
 	case first == nil && why == placement.Suits:
 		return m.resumptionProblem(d.app), ""
 	case first == nil:
 		return "", ""
 	case lacks != "":
-		return fmt.Sprintf("%s has its volume %s, but not enough free %s; free some there, or roll back with `troupe app rollback %s`",
-			first.Host, first.Name, lacks, d.appID()), lacks
+		return fmt.Sprintf("%s has its volume %s, but not enough free %s; free some there%s",
+			first.Host, first.Name, lacks, m.smallerVersion(d)), lacks
 	case why != placement.Suits:
 		return fmt.Sprintf("it can only run on %s, which has its volume %s, and there %s", first.Host, first.Name, why.Text()), ""
 	}
 	return fmt.Sprintf("it starts when %s, which has its volume %s, is offered; if that takes more than a few seconds, the host may be drained, deactivated or full",
 		first.Host, first.Name), ""
+}
+
+// smallerVersion advises a rollback if that needs fewer resources, as the end of a sentence; otherwise it is empty.
+func (m *Marathon) smallerVersion(d *demand) string {
+	earlier, latest := m.earlierWorking(m.apps.Get(d.appID())), d.definition()
+	isSmaller := earlier.GetCpus() < latest.GetCpus() || earlier.GetMem() < latest.GetMem() || earlier.GetDisk() < latest.GetDisk()
+	return values.IfText(earlier != nil && isSmaller, ", or roll back with `troupe app rollback "+d.appID()+"`")
 }
 
 // unusableVolume returns the first volume of a demand that can't be used; nil if there is none.

@@ -3,6 +3,7 @@
 package chronos
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -148,6 +149,10 @@ func sendError(w http.ResponseWriter, status int, message string) {
 }
 
 func sendFailure(w http.ResponseWriter, err error) {
+	if refused, _ := errors.AsType[*pb.Refused](err); len(refused.GetConsequences()) > 0 {
+		web.SendUnaccepted(w, refused.Consequences)
+		return
+	}
 	status, message := gateway.Describe(err)
 	web.SetCode(w, status, err)
 	web.Value(w, status, object{"status": http.StatusText(status), "message": message})

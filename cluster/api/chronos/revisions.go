@@ -40,10 +40,10 @@ func (g *Gateway) revisions(w http.ResponseWriter, r *http.Request, path string)
 
 func readRevision(body []byte, call *pb.PrepareRevision) error {
 	var request struct {
-		Jobs            []json.RawMessage
-		Remove          []string
-		Restores        string
-		Force, ForSteps bool
+		Jobs                      []json.RawMessage
+		Remove                    []string
+		Restores                  string
+		Force, ForSteps, Recorded bool
 	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.DisallowUnknownFields()
@@ -51,6 +51,7 @@ func readRevision(body []byte, call *pb.PrepareRevision) error {
 		return err
 	}
 	call.Remove, call.Restores, call.Force, call.ForSteps = request.Remove, request.Restores, request.Force, request.ForSteps
+	call.Recorded = request.Recorded
 	for _, text := range request.Jobs {
 		job := &pb.Job{}
 		if _, err := read(text, job); err != nil {

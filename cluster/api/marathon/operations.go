@@ -62,15 +62,16 @@ const maxTimeoutSeconds = 1e9
 
 func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	var body struct {
-		Kind, Group, Version, Base                 string
+		Kind, Group, Version, Base, Deployment     string
 		Definitions, Steps                         []json.RawMessage
 		Apps, Remove, Profiles, Secrets, Revocable []string
-		Rollback, Together, DryRun                 bool
+		Rollback                                   *bool
+		Together, DryRun                           bool
 		TimeoutSeconds                             float64
 		Revision                                   *struct {
-			Group, Key                                                 string
-			Apps, Jobs, ChangedJobs, Secrets, AwaitedRemovals, Skipped []string
-			Restores                                                   uint32
+			Group, Key                                        string
+			Apps, Jobs, ChangedJobs, Secrets, AwaitedRemovals []string
+			Restores                                          uint32
 		}
 	}
 	if !g.readStrictly(w, r, &body) { // A misspelled rollback must not be ignored.
@@ -81,6 +82,9 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	case !isKnown:
 		sendError(w, http.StatusUnprocessableEntity, "kind: expected one of "+strings.Join(slices.Sorted(maps.Keys(operationKinds)), ", "))
 		return
+	case body.Deployment != "" && kind != pb.StartOperation_ROLLBACK:
+		sendError(w, http.StatusUnprocessableEntity, "deployment: only for an operation of the kind rollback")
+		return
 	case body.Together && kind != pb.StartOperation_RESTART:
 		sendError(w, http.StatusUnprocessableEntity, "together: only for an operation of the kind restart")
 		return
@@ -90,14 +94,15 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	}
 	request := &pb.StartOperation{
 		Kind: kind, Apps: web.Convert(body.Apps, appid.Absolute), Remove: web.Convert(body.Remove, appid.Absolute), Group: body.Group, Version: body.Version,
-		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Rollback: body.Rollback, Together: body.Together,
-		DryRun:  body.DryRun,
+		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Together: body.Together,
+		DryRun:   body.DryRun,
+		Rollback: body.Rollback != nil && *body.Rollback, RollbackIfHarmless: body.Rollback == nil, Deployment: body.Deployment,
 		Timeout: durationpb.New(time.Duration(min(max(body.TimeoutSeconds, 0), maxTimeoutSeconds) * float64(time.Second))),
 	}
 	if v := body.Revision; v != nil {
 		request.Revision = &pb.RevisionRequest{
 			Group: appid.Absolute(v.Group), Key: v.Key, Apps: web.Convert(v.Apps, appid.Absolute), Jobs: v.Jobs, ChangedJobs: v.ChangedJobs,
-			Secrets: v.Secrets, AwaitedRemovals: web.Convert(v.AwaitedRemovals, appid.Absolute), Restores: v.Restores, Skipped: v.Skipped,
+			Secrets: v.Secrets, AwaitedRemovals: web.Convert(v.AwaitedRemovals, appid.Absolute), Restores: v.Restores,
 			ExactFiles: web.Query(r).Get("exactFiles") == "true", // Marathon 0.4.0 would refuse it in the body.
 		}
 	}
@@ -125,10 +130,12 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	}
 	if ok && request.DryRun {
 		access.NoteChange(r, false)
-		if _, ok := gateway.Ask[*pb.OperationsFound](g.API, w, r, request); ok {
+		if kind == pb.StartOperation_ROLLBACK {
+			g.sendOperation(w, r, http.StatusOK, request)
+		} else if _, ok := gateway.Ask[*pb.OperationsFound](g.API, w, r, request); ok {
 			w.WriteHeader(http.StatusNoContent)
 		}
-	} else if ok {
+	} else if ok && (body.Deployment == "" || g.noteAffected(w, r, body.Deployment)) {
 		named := slices.Concat(web.Convert(request.Changes, func(change *pb.AppChange) string { return change.App.GetId() }), request.Apps, request.Remove)
 		access.Note(r, slices.DeleteFunc(append(named, body.Group, request.Revision.GetGroup()), func(id string) bool { return id == "" })...)
 		g.sendOperation(w, r, http.StatusCreated, request)
@@ -151,7 +158,7 @@ func operationJSON(op *pb.Operation) object {
 
 // revisions handles /v2/revisions/GROUP, which Marathon doesn't have.
 func (g *Gateway) revisions(w http.ResponseWriter, r *http.Request, path []string) {
-	call := &pb.FindRevisions{Group: appid.Absolute(strings.ToValidUTF8(strings.Join(path, "/"), "?")), NewKey: flag(r, "newKey", false), Force: flag(r, "force", false)}
+	call := &pb.FindRevisions{Group: appid.Absolute(strings.ToValidUTF8(strings.Join(path, "/"), "?")), NewKey: flag(r, "newKey", false)}
 	if query := r.URL.Query(); query.Has("rollback") {
 		number, err := strconv.ParseUint(query.Get("rollback"), 10, 32)
 		if err != nil {

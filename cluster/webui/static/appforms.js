@@ -88,10 +88,11 @@ export const destroyGroup = (id) => ask({
 /** Removes the fields that Marathon adds to a definition. @param {any} definition */
 export const withoutFacts = ({version, versionInfo, ...definition}) => withoutComputed(definition);
 
-/** @param {App} app @param {any} definition an earlier one */
+/** @param {App} app @param {any} [definition] an earlier one; without it, Marathon chooses the last one that worked */
 export const useVersion = (app, definition) => ask({
-  title: `Roll back to the version of ${time(seconds(definition.version))}?`, button: 'Roll back', wide: true, fields: [later(plan(withoutFacts(definition))), force(app)],
-  act: (values) => operate(values, {kind: 'rollback', apps: [app.id], version: definition.version}),
+  title: `Roll back to the ${definition ? `version of ${time(seconds(definition.version))}` : 'last version that worked'}?`, button: 'Roll back', wide: !!definition,
+  fields: definition && later(plan(withoutFacts(definition))),
+  act: (values) => operate(values, {kind: 'rollback', apps: [app.id], version: definition?.version}),
 });
 
 /** The form of an app. @param {any} app @param {boolean} made whether the app already exists */

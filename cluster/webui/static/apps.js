@@ -70,10 +70,9 @@ const start = ({id}) => ask({
 /** The dialogs for the next steps of an app. @param {App} app @param {string} unused @returns {import('./reasons.js').Changes} */
 function changesOf(app, unused) {
   const deployment = marathon.deployments.find(({affectedApps}) => affectedApps.includes(app.id));
-  const undo = deployment && (() => rollBack(deployment));
   return !mayChange(app.id) ? {} : {
     'start': () => start(app), 'scale': () => scale(app, unused), 'restart': () => restart(app, unused),
-    'promote': deployment && (() => promote(deployment.id)), 'cancel': undo, 'roll-back': undo,
+    'promote': deployment && (() => promote(deployment.id)), 'cancel': deployment && (() => rollBack(deployment)), 'roll-back': () => useVersion(app),
   };
 }
 

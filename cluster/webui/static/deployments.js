@@ -8,11 +8,10 @@ import {ago, seconds} from './format.js';
 import {appPath, marathon} from './marathonstate.js';
 import {breakable, button, heading, link} from './parts.js';
 import {obstaclesIn, reasonList} from './reasons.js';
-import {read} from './request.js';
+import {read, send} from './request.js';
 import {canaryButtons, cancel} from './rollout.js';
 import {mayChange} from './rights.js';
 import {table} from './table.js';
-import {volumeWarning} from './volumes.js';
 
 /** Descriptions of the actions in /v2/deployments. @type {Record<string, string>} */
 const actions = {
@@ -20,22 +19,24 @@ const actions = {
   ReleaseApplication: 'run the release of', CanaryApplication: 'try canaries of',
 };
 
-/** Describes what a rollback changes. @param {string[]} apps */
-const planned = (apps) => Promise.all(apps.slice(0, 5).map(async (id) => {
-  const {definitions: [now, before]} = await read(`${appPath(id)}/versions?embed=definitions`);
-  return h('div', null, h('h3', null, id), before ? await plan(withoutFacts(before)) : [h('p', null, 'The app is new, and is removed.'), volumeWarning([now])]);
-}));
+/** Describes what Marathon would restore. @param {string} deployment its ID */
+async function planned(deployment) {
+  const {parts: [{targets}]} = await (await send('POST', '/v2/operations', {kind: 'rollback', deployment, dryRun: true})).json();
+  return Promise.all(targets.slice(0, 5).map(async (/** @type {any} */ {id, pod, goal, restoredVersion}) => h('div', null, h('h3', null, id),
+    restoredVersion && !pod ? await plan(withoutFacts(await read(`${appPath(id)}/versions/${restoredVersion}`))) :
+      h('p', null, goal === 'REMOVED' ? 'It is new, and is deleted.' : 'It returns as it was.'))));
+}
 
 /** @param {any} deployment */
-export const rollBack = ({id, affectedApps}) => ask({
-  title: 'Roll back the deployment?', button: 'Roll back', wide: true, about: 'A new deployment restores the previous versions of the apps.', fields: later(planned(affectedApps)),
+export const rollBack = ({id}) => ask({
+  title: 'Roll back the deployment?', button: 'Roll back', wide: true, about: 'A new deployment restores the previous versions of the apps.', fields: later(planned(id)),
   act: () => cancel(id),
 });
 
 /** @param {any} deployment */
 const stop = ({id}) => ask({
   title: 'Stop the deployment?', button: 'Stop', danger: true, about: 'The apps stay in their current state, possibly with instances of both versions.',
-  act: () => cancel(id, '?force=true'),
+  act: () => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}?force=true`),
 });
 
 /** @param {any[]} rows @param {() => void} changed */

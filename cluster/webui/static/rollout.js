@@ -19,8 +19,8 @@ export const promote = (id) => ask({
   act: () => send('POST', `/v2/deployments/${encodeURIComponent(id)}/promote`),
 });
 
-/** @param {string} id */
-export const cancel = (id, query = '') => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}${query}`);
+/** @param {string} deployment its ID */
+export const cancel = (deployment) => send('POST', '/v2/operations?minRunningTime=10s', {kind: 'rollback', deployment});
 
 /** @param {string} id */
 const abort = (id) => ask({

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -149,7 +150,10 @@ func (o *operation) workingDefinition(id string) *pb.App {
 	if at := h.index(h.LastWorking(false)); at >= 0 {
 		return h.Versions[at]
 	}
-	return o.cluster.Replaced(id)
+	formers := o.cluster.Former(app.Deployments[0])
+	return ordered.First(formers, func(former *pb.App) bool {
+		return appid.Parent(former.GetId()) == appid.Parent(id) && o.isRename(former, app.App)
+	})
 }
 
 func removal(id string, pod bool) *pb.Target {

@@ -73,7 +73,7 @@ func dropDefinitions(part *pb.Part) {
 
 // begin returns the step that begins a part; nil if it is skipped.
 func (o *operation) begin(part *pb.Part) *Step {
-	step := &Step{IsAutomatic: part.Undoes != nil}
+	step := &Step{IsAutomatic: part.Undoes != nil, Secrets: o.Request.Secrets}
 	for _, d := range part.Aborts {
 		if o.cluster.Deployment(d.Id) != nil {
 			step.Cancel = append(step.Cancel, &pb.CancelDeployment{Id: d.Id, Force: true})
@@ -114,10 +114,11 @@ func (o *operation) begin(part *pb.Part) *Step {
 		change.Force, change.Images, change.KeepImages = true, nil, false
 		step.Change = change
 	case change.Changes != nil:
-		if !change.Force {
+		if change.Force = change.Force || o.Request.Deployment != ""; !change.Force {
 			blocking, failing := o.conflictingDeployments(changed)
 			change.Force = blocking == nil && failing != nil
-			part.ReplacedFailing = change.Force && !slices.ContainsFunc(part.Targets, isRemoved)
+			isRollback := o.Request.Kind == pb.StartOperation_ROLLBACK
+			part.ReplacedFailing = change.Force && !isRollback && !slices.ContainsFunc(part.Targets, isRemoved)
 		}
 		step.Change = change
 	case o.Request.Kind == pb.StartOperation_PROMOTE:
@@ -213,7 +214,9 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 	case pb.StartOperation_APPLY, pb.StartOperation_DELETE: // Marathon continues the changes of the other apps.
 		return removesAll || fails
 	case pb.StartOperation_ROLLBACK: // The rollback includes the other incomplete apps. Pods can't be rolled back.
-		return fails && len(d.AffectedPods) == 0
+		id := first(o.Request.Apps)
+		isUpdating := slices.Contains(d.AffectedApps, id) && !o.cluster.App(id).GetRollout().IsAtGate()
+		return (fails || isUpdating) && len(d.AffectedPods) == 0
 	case pb.StartOperation_STOP:
 		return fails && hasAll && !awaits(d, pb.ReleaseAction, "")
 	}

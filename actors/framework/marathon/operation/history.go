@@ -12,8 +12,10 @@ import (
 type History struct {
 	// Versions are the definitions, newest first.
 	Versions []*pb.App
-	// Failed contains the versions whose deployment was not completed.
+	// Failed contains the versions whose deployment was not completed, and those in Crashed.
 	Failed []string
+	// Crashed contains the versions whose instances began to crash soon after their deployment.
+	Crashed []string
 	// DeletedAt is when an earlier app with this ID was deleted; empty if there is none.
 	DeletedAt string
 	// Images contains NAME@DIGEST by version, as far as they are known.

@@ -39,6 +39,7 @@ func beginFirstDeployment(t *testing.T, volumes ...*pb.Volume) *firstDeployment 
 func (d *firstDeployment) Now() time.Time                   { return d.now }
 func (d *firstDeployment) WakeAfter(time.Duration)          {}
 func (d *firstDeployment) App(string) *pb.AppStatus         { return d.app }
+func (d *firstDeployment) Definition(string) *pb.App        { return d.app.App }
 func (d *firstDeployment) History(string) History           { return History{} }
 func (d *firstDeployment) Deployment(string) *pb.Deployment { return &pb.Deployment{} }
 

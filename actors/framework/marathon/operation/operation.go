@@ -14,7 +14,7 @@
 //   - A part begins after all parts in its list `after` have succeeded, and these precede it in the operation.
 //   - An app is deleted in the deployment of the apps that take over its data or addresses, and otherwise after all other parts.
 //     If its successors are undone, it returns with a version that has worked.
-//   - A failed part is rolled back at most once, by a part of its own, and only if the request says so. A rollback changes no app
+//   - A failed part is rolled back at most once, by a part of its own, and only if the request allows it. A rollback changes no app
 //     that another request has changed since.
 //   - A lost host causes no rollback, and none interrupts a new instance that is starting on a writable volume.
 //   - A later operation takes over its apps from the parts of earlier ones that haven't begun.
@@ -49,8 +49,10 @@ type Cluster interface {
 	Deployment(id string) *pb.Deployment
 	// Abort returns why a deployment that has created apps was undone; nil if it wasn't.
 	Abort(deploymentID string) *pb.Abort
-	// Replaced returns the definition of the app that the current deployment of id replaces in a rename; nil if there is none.
-	Replaced(id string) *pb.App
+	// Former returns the apps of a deployment as they were before it. A new app has only its ID.
+	Former(deploymentID string) []*pb.App
+	// Releases returns the apps whose releases a deployment has launched.
+	Releases(deploymentID string) []string
 	// HasActiveRelease reports whether the task of a deployment's release may still run.
 	HasActiveRelease(deploymentID string) bool
 	// HeldInstances returns the number of ready instances with former versions, and whether the held slots can get new ones.
@@ -63,15 +65,16 @@ type Cluster interface {
 	// Images returns the images of a stored definition, as NAME@DIGEST if the digest is known.
 	Images(def *pb.App) []string
 	Condition(id string) Condition
-	// LiftsRestrictions reports whether an earlier definition is less restricted than the latest one.
-	LiftsRestrictions(latest, earlier *pb.App) bool
-	// SeparationWarning returns why an earlier definition may not find the data of the latest one, without a subject; empty if it would.
-	SeparationWarning(latest, earlier *pb.App) string
-	// TakesOver reports whether a restored app needs a domain, a port or a volume of another app.
-	TakesOver(restored *pb.RestoredApp, other *pb.App) bool
+	Project(group string) Project
+	// FailsChecks reports whether an instance with the latest definition runs, and its checks keep it from being ready.
+	FailsChecks(id string) bool
+	// ChangedSecrets returns the secrets of an app that have got new values after one of its versions.
+	ChangedSecrets(id, version string) []string
+	// Objection returns why an automatic rollback would be refused, or its first consequence; empty if nothing speaks against it.
+	Objection(targets []*pb.Target) string
 }
 
-// Step contains the requests with which a part begins. At most one of the first four fields is set.
+// Step contains the requests with which a part begins. Of the first four fields, only Change and Cancel can be set together.
 type Step struct {
 	Change  *pb.ChangeApps
 	Promote *pb.PromoteDeployment
@@ -79,6 +82,8 @@ type Step struct {
 	Group   *pb.GroupChange
 	// Retry lists the apps whose launch delays end afterward.
 	Retry []string
+	// Secrets are those for whose new values Change restarts apps.
+	Secrets []string
 	// IsAutomatic means that the step is a rollback after a failure. Such a step must not lift restrictions, because any deployer can
 	// cause a failure.
 	IsAutomatic bool

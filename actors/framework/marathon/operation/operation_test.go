@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -49,8 +50,19 @@ func (s *state) App(id string) *pb.AppStatus      { return s.apps[id] }
 func (s *state) Deployments() []*pb.Deployment    { return nil }
 func (s *state) Deployment(string) *pb.Deployment { return nil }
 func (s *state) Abort(string) *pb.Abort           { return nil }
-func (s *state) Replaced(id string) *pb.App       { return s.replaced[id] }
-func (s *state) HasActiveRelease(string) bool     { return false }
+func (s *state) Releases(string) []string         { return nil }
+func (s *state) Images(*pb.App) []string          { return nil }
+func (s *state) Definition(id string) *pb.App     { return s.apps[id].GetApp() }
+func (s *state) Former(string) []*pb.App {
+	return slices.DeleteFunc(slices.Collect(maps.Values(s.replaced)), isNil)
+}
+func (s *state) HasActiveRelease(string) bool { return false }
+
+func isNil(a *pb.App) bool { return a == nil }
+
+func (s *state) Version(id, version string) *pb.App {
+	return ordered.First(s.History(id).Versions, func(def *pb.App) bool { return def.GetVersion() == version })
+}
 
 func (s *state) Apps(group string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.apps)), func(id string) bool { return !appid.Inside(id, group) })

@@ -96,7 +96,6 @@ func (p Project) Next(request *pb.StartOperation, c Cluster) (*pb.Revision, *pb.
 	isExact := asked.ExactFiles
 	if next.Restores != 0 {
 		isExact = p.numbered(next.Restores).GetExactFiles()
-		next.Skipped = slices.Compact(slices.Sorted(slices.Values(asked.Skipped)))
 	}
 	if isExact {
 		next.ExactFiles = new(true)

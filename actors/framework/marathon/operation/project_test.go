@@ -15,7 +15,6 @@ type oneApp struct {
 	Cluster
 	latest    *pb.App
 	condition Condition
-	lifts     bool
 }
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -24,14 +23,12 @@ func web(version string, instances int32) *pb.App {
 	return &pb.App{Id: new("/shop/web"), Cmd: &version, Version: &version, Instances: &instances}
 }
 
-func (oneApp) Now() time.Time                          { return epoch }
-func (c oneApp) Definition(string) *pb.App             { return c.latest }
-func (oneApp) Version(_, version string) *pb.App       { return web(version, 1) }
-func (oneApp) Images(*pb.App) []string                 { return nil }
-func (c oneApp) Condition(string) Condition            { return c.condition }
-func (c oneApp) LiftsRestrictions(_, _ *pb.App) bool   { return c.lifts }
-func (oneApp) SeparationWarning(_, _ *pb.App) string   { return "" }
-func (oneApp) TakesOver(*pb.RestoredApp, *pb.App) bool { return false }
+func (oneApp) Now() time.Time                    { return epoch }
+func (c oneApp) Definition(string) *pb.App       { return c.latest }
+func (oneApp) Version(_, version string) *pb.App { return web(version, 1) }
+func (oneApp) Images(*pb.App) []string           { return nil }
+func (c oneApp) Condition(string) Condition      { return c.condition }
+func (oneApp) History(string) History            { return History{} }
 
 func keyAt(offset time.Duration) string { return epoch.Add(offset).Format(values.TimeFormat) }
 
@@ -119,19 +116,6 @@ func TestFormerRevisionAfterRollbackOfApp(t *testing.T) {
 		}
 		if got := p.former(oneApp{latest: web("4", 1)}).GetNumber(); got != want {
 			t.Errorf("after the version %s: got revision %d, want %d", found, got, want)
-		}
-	}
-}
-
-func TestRollbackSkipsServices(t *testing.T) {
-	withVolume := web("later", 3)
-	withVolume.Container = &pb.Container{Volumes: []*pb.Volume{{Persistent: &pb.PersistentVolume{Name: new("data")}}}}
-	for want, c := range map[string]oneApp{
-		"": {latest: web("later", 3)}, "its volumes would change": {latest: withVolume}, "it would lose a restriction": {latest: web("later", 3), lifts: true},
-	} {
-		plan, _ := awaiting(pb.Revision_COMMITTED).PlanRollback(1, false, c)
-		if got := plan.Apps[0]; got.Skipped != want || got.After.GetCmd() != "new" || got.After.GetInstances() != 3 {
-			t.Errorf("got %v, want the version new with 3 instances, and the reason %q", got, want)
 		}
 	}
 }

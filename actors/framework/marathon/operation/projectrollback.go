@@ -2,22 +2,21 @@ package operation
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// This file plans the return to an earlier revision. It changes code and settings, but no data.
+// This file finds the revision to which a project returns, and the apps that differ from it.
 
-// PlanRollback returns the changes that restore the revision with a number; 0 means the former one. With force, it skips no app.
-// The apps of later revisions have entries without After. They stay unless the request removes them.
-func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.RollbackPlan, *pb.Refused) {
+// PlanRollback returns the changes that restore the revision with a number; 0 means the former one. The apps of later revisions have
+// entries without After. They stay unless the request removes them.
+func (p Project) PlanRollback(number uint32, c Cluster) (*pb.RollbackPlan, *pb.Refused) {
 	target := p.numbered(number)
 	if number == 0 {
 		target = p.former(c)
@@ -30,7 +29,7 @@ func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.Rollbac
 	case !isCommitted(target):
 		return nil, refusal.Invalid("Revision %d of %s has never been current; to try it again, apply its files", number, p.Group)
 	}
-	plan, uncommitted, later := &pb.RollbackPlan{Revision: proto.CloneOf(target)}, p.uncommitted(c), p.laterApps(target, c)
+	plan, uncommitted := &pb.RollbackPlan{Revision: proto.CloneOf(target)}, p.uncommitted(c)
 	for _, a := range target.Apps {
 		latest, earlier := c.Definition(a.Id), c.Version(a.Id, a.Version)
 		if a.Version == "" {
@@ -43,18 +42,10 @@ func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.Rollbac
 		if areAlike(latest, restored.After, c) || !slices.Contains(uncommitted, a.Id) && areAlike(withoutRotation(latest), withoutRotation(restored.After), c) {
 			continue
 		}
-		if !force {
-			restored.Skipped = cmp.Or(obstacle(latest, restored.After, c), takeoverObstacle(restored, later, c))
-		}
 		plan.Apps = append(plan.Apps, restored)
 	}
-	restored := plan.Apps
-	for _, def := range later {
-		removal := &pb.RestoredApp{Before: def}
-		if !force {
-			removal.Skipped = removalObstacle(def, restored, c)
-		}
-		plan.Apps = append(plan.Apps, removal)
+	for _, def := range p.laterApps(target, c) {
+		plan.Apps = append(plan.Apps, &pb.RestoredApp{Before: def})
 	}
 	for _, r := range p.Revisions {
 		if r.Number > target.Number {
@@ -65,20 +56,44 @@ func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.Rollbac
 	return plan, nil
 }
 
-// CheckRollback refuses a request that removes other apps than its plan allows. It also refuses a plan that skips a deleted app, because
-// the restored apps may connect to that one.
-func CheckRollback(plan *pb.RollbackPlan, remove []string) *pb.Refused {
+// Restoring returns a copy of a request for a rollback with its changes, and their consequences.
+func (p Project) Restoring(request *pb.StartOperation, c Cluster) (*pb.StartOperation, []*consequence.Consequence, *pb.Refused) {
+	plan, refused := p.PlanRollback(request.Revision.Restores, c)
+	if refused != nil {
+		return nil, nil, refused
+	}
+	request = proto.CloneOf(request)
+	secrets := p.SecretsSince(plan.Revision.Key)
+	for _, a := range plan.Revision.Apps {
+		request.Revision.Apps, secrets = append(request.Revision.Apps, a.Id), append(secrets, c.ChangedSecrets(a.Id, a.Version)...)
+	}
+	var targets []*pb.Target
 	for _, a := range plan.Apps {
-		if a.Before == nil && a.Skipped != "" {
-			return refusal.Conflict("Revision %d needs %s, which only a forced rollback restores, because %s", plan.Revision.Number, a.After.GetId(), a.Skipped)
+		if a.After != nil {
+			change := &pb.AppChange{App: a.After, Kind: pb.AppChange_RESTORE, AcceptedWriters: request.Revision.Apps}
+			request.Changes, targets = append(request.Changes, change), append(targets, &pb.Target{Id: a.After.GetId(), Change: change})
 		}
 	}
-	for _, id := range remove {
-		if !slices.ContainsFunc(plan.Apps, func(a *pb.RestoredApp) bool { return a.Before.GetId() == id && a.After == nil && a.Skipped == "" }) {
-			return refusal.Outdated("The plan of the rollback doesn't remove %s; run the command again", id)
+	for _, id := range request.Remove {
+		if !slices.ContainsFunc(plan.Apps, func(a *pb.RestoredApp) bool { return a.Before.GetId() == id && a.After == nil }) {
+			return nil, nil, refusal.Outdated("The plan of the rollback doesn't remove %s; run the command again", id)
+		}
+		targets = append(targets, &pb.Target{Id: id, Goal: pb.Target_REMOVED, Reason: pb.Target_REVISED})
+	}
+	if len(targets)+len(request.Revision.ChangedJobs) == 0 {
+		refused = refuseSecrets(secrets)
+	}
+	return request, Consequences(targets, c), refused
+}
+
+// SecretsSince returns the secrets that the commits after a key or a version have changed.
+func (p Project) SecretsSince(since string) (names []string) {
+	for _, r := range p.GetRevisions() {
+		if isCommitted(r) && r.Key > since { // Both are times.
+			names = append(names, r.Secrets...)
 		}
 	}
-	return nil
+	return names
 }
 
 // laterApps returns the existing apps that the revisions after the target have added.
@@ -101,8 +116,8 @@ func (p Project) numbered(number uint32) *pb.Revision {
 	return p.newest(func(r *pb.Revision) bool { return r.Number == number })
 }
 
-// former returns the current revision of a partly applied project, the target of a partial rollback, and otherwise the revision before the
-// current one. It skips the revisions that a rollback has left.
+// former returns the current revision of a partly applied project, the target of a partial rollback of 0.4.0, and otherwise the revision
+// before the current one. It skips the revisions that a rollback has left.
 func (p Project) former(c Cluster) *pb.Revision {
 	origin := p.newest(isCommitted)
 	if p.uncommitted(c) != nil {
@@ -122,15 +137,16 @@ func (p Project) former(c Cluster) *pb.Revision {
 	})
 }
 
-// wasRejected reports whether an app that a revision has changed was back at an earlier version when a later revision began.
-// The rollback of a single app creates no revision.
+// wasRejected reports whether an app that a revision has changed crashed soon afterward, or was back at an earlier version when a later
+// revision began. The rollback of a single app creates no revision.
 func (p Project) wasRejected(r, later *pb.Revision, c Cluster) bool {
 	return slices.ContainsFunc(r.Apps, func(a *pb.RevisedApp) bool {
 		entry := appOf(later, a.Id)
 		found := c.Version(a.Id, cmp.Or(entry.GetFormerVersion(), entry.GetVersion()))
 		is := func(version string) bool { return areAlike(found, c.Version(a.Id, version), c) }
 		isEarlier := func(version string) bool { return version < a.Version && is(version) } // Versions are times.
-		return a.Changed && !is(a.Version) && slices.ContainsFunc(p.Versions(a.Id), isEarlier)
+		hasCrashed := slices.Contains(c.History(a.Id).Crashed, a.Version)
+		return a.Changed && (hasCrashed || !is(a.Version) && slices.ContainsFunc(p.Versions(a.Id), isEarlier))
 	})
 }
 
@@ -143,73 +159,4 @@ func withSizeOf(latest, earlier *pb.App) *pb.App {
 		definition.AdjustAnonymousVolumes(earlier)
 	}
 	return earlier
-}
-
-func withoutRotation(def *pb.App) *pb.App {
-	def = proto.CloneOf(def)
-	delete(def.GetLabels(), pb.SecretsLabel)
-	return def
-}
-
-// obstacle returns why an app is restored only with force; empty if nothing speaks against it.
-func obstacle(latest, earlier *pb.App, c Cluster) string {
-	switch {
-	case latest == nil && appdata.Writes(earlier):
-		return "it was deleted, and would write to its volume again"
-	case latest == nil:
-		return ""
-	case !slices.Equal(volumesOf(latest), volumesOf(earlier)):
-		return "its volumes would change"
-	case appdata.Writes(latest) && !isSameImage(mainImage(latest, c), mainImage(earlier, c)):
-		return "its image would change on a writable volume"
-	case c.LiftsRestrictions(latest, earlier):
-		return "it would lose a restriction"
-	}
-	if warning := c.SeparationWarning(latest, earlier); warning != "" {
-		return "it " + warning
-	}
-	return ""
-}
-
-// takeoverObstacle is like obstacle, but compares an app with the later apps whose place it takes.
-func takeoverObstacle(restored *pb.RestoredApp, later []*pb.App, c Cluster) string {
-	for _, def := range later {
-		if c.TakesOver(restored, def) && c.LiftsRestrictions(def, restored.After) {
-			return "it would lose a restriction of " + def.GetId()
-		}
-	}
-	return ""
-}
-
-// removalObstacle returns why a later app is removed only with force; empty if nothing speaks against it.
-func removalObstacle(def *pb.App, restored []*pb.RestoredApp, c Cluster) string {
-	if appdata.Writes(def) || definition.Resident(def) {
-		return "it has data on a volume"
-	}
-	for _, a := range restored {
-		if a.Skipped != "" && c.TakesOver(a, def) {
-			return a.After.GetId() + " doesn't take its place"
-		}
-	}
-	return ""
-}
-
-func mainImage(def *pb.App, c Cluster) string {
-	for _, image := range c.Images(def) {
-		if isSameImage(image, definition.ImageOf(def)) {
-			return image
-		}
-	}
-	return ""
-}
-
-// volumesOf describes the mounts whose data outlives the tasks.
-func volumesOf(def *pb.App) (mounts []string) {
-	for _, v := range def.GetContainer().GetVolumes() {
-		if v.Persistent != nil || v.External != nil || v.GetHostPath() != "" {
-			mounts = append(mounts, fmt.Sprintln(v.GetContainerPath(), v.GetMode(), v.GetHostPath(), v.Persistent.GetName(), v.External.GetName()))
-		}
-	}
-	slices.Sort(mounts)
-	return mounts
 }

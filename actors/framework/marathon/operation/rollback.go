@@ -1,332 +1,247 @@
 package operation
 
 import (
+	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/termination"
 )
 
-// This file decides what a rollback restores. An app whose update is complete keeps its new version, which may already have changed its
-// data. The exception is an app that is related to a restored app, for example by an image, a port or a revision.
+// This file chooses what a rollback restores. Its callers only say which updates it may undo: failure.go those of a failed part, and
+// restore.go those of an app, a deployment or a project. harm.go finds the consequences of the result.
+//
+// An app whose update is complete keeps its new version, which may already have changed its data. The exception is an app that is related
+// to a restored app, for example by an image, a port, a rename or a revision.
 
-// secretsWait is how long a rollback waits for the client to restore secrets. The versions of apps don't contain their values.
-const secretsWait = 10 * time.Second
+// rollback is a return to earlier versions.
+type rollback struct {
+	cluster Cluster
+	// updates are the changes that it may undo. A removal among them is undone if it has a definition.
+	updates []*pb.Target
+	// requested contains the apps that a user has named, with the changes that restore them.
+	requested map[string]*pb.Target
+	// revised contains the apps that return even if their updates are complete.
+	revised map[string]bool
+	// isCanceled means that a user has canceled the updates. isExact prefers the versions directly before them.
+	isCanceled, isExact bool
 
-// fail ends a part, or lets it wait for its rollback.
-func (o *operation) fail(part *pb.Part, failure *pb.Failure) {
-	part.State, part.Since, part.Hold = pb.Part_FAILED, o.now(), nil
-	o.noteFailure(part, failure)
-	switch {
-	case part.Undoes != nil || !o.isFaultOfVersion(failure):
-	case o.Request.Rollback:
-		part.State = pb.Part_FAILING
-	default:
-		for _, t := range portPartners(part) {
-			o.note(pb.Note_MOVED_PORT, t.Id)
-		}
-		o.returnPredecessors(part)
-	}
+	// The other fields are set only after a failure.
+	failure *pb.Failure
+	// secrets get their former values back.
+	secrets []string
+	// By app: the versions that aren't restored, and the one that is preferred.
+	withdrawn map[string][]string
+	baselines map[string]string
+	// inherited contains the apps that an uncommitted revision had changed before.
+	inherited map[string]*pb.RevisedApp
 }
 
-// noteFailure records a failure, and which updates are complete at its time.
-func (o *operation) noteFailure(part *pb.Part, failure *pb.Failure) {
-	part.Failure = failure
-	for _, t := range part.Targets {
-		app := o.cluster.App(t.Id)
-		t.Complete = t.Id != failure.AppId && app != nil && !wasUndone(t, app) && o.isComplete(app)
-	}
-}
-
-// isFaultOfVersion reports whether the new version has caused a failure, as opposed to another request. It is false for a halted
-// deployment, which only a user's request may end.
-func (o *operation) isFaultOfVersion(failure *pb.Failure) bool {
-	if failure.Kind == pb.Failure_ABORTED {
-		return failure.Abort.GetAppId() != "" && o.cluster.Deployment(failure.Abort.GetDeploymentId()) == nil
-	}
-	return failure.Kind == pb.Failure_CRASHED || failure.Kind == pb.Failure_STALLED
-}
-
-// isComplete reports whether all instances of an app are ready, and its deployment has reached it.
-func (o *operation) isComplete(app *pb.AppStatus) bool {
-	d := o.cluster.Deployment(first(app.Deployments))
-	return app.Rollout.GetReady() >= app.App.GetInstances() && d.StepOf(app.App.GetId(), isUpdate) <= d.GetCurrentStep()
-}
-
-// wasUndone reports whether the abort of its deployment has given an app its previous definition.
-func wasUndone(t *pb.Target, app *pb.AppStatus) bool {
-	return app.Rollout.GetAbort() != nil && app.Rollout.Abort.GetDeploymentId() == t.DeploymentId
-}
-
-// undo adds the rollback of a failing part. It waits while the client restores secrets, or a new instance is starting on a volume.
-func (o *operation) undo(n int) {
-	part := o.Parts[n]
-	targets := slices.Concat(part.Targets, o.inheritedTargets(part))
-	if revised := o.Request.Revision.GetSecrets(); len(revised) > 0 && slices.ContainsFunc(targets, o.isRevised) {
-		part.Secrets, part.SecretsRestored = revised, true
-	}
-	if len(part.Secrets) > 0 && !part.SecretsRestored && !o.hasPassed(part.Since, secretsWait) {
-		return
-	}
-	reasons := o.toRestore(part, targets)
-	for _, t := range targets {
-		if _, isRestored := reasons[t.Id]; isRestored && o.isStartingOnVolume(t) {
-			part.Hold = &pb.Hold{Kind: pb.Hold_STARTING_ON_VOLUME, AppId: t.Id}
-			return
-		}
-	}
-	part.State, part.Hold = pb.Part_FAILED, nil
-	rollback := &pb.Part{Undoes: new(int32(n)), SecretsRestored: part.SecretsRestored}
-	withdrawn := o.withdrawnVersions(part)
-	var deleted, undone []string
-	for _, t := range targets {
-		reason, isRestored := reasons[t.Id]
-		if !isRestored {
-			if o.mayHaveConverted(part, t) {
-				o.note(pb.Note_NEW_IMAGE_ON_VOLUME, t.Id)
+// choose returns the changes of the rollback, and the apps that stay because their new images may have converted their files.
+func (r *rollback) choose() (targets []*pb.Target, converted []string) {
+	reasons := r.reasons()
+	var removals []*pb.Target
+	var undone []string
+	for _, t := range r.updates {
+		reason, isIncluded := reasons[t.Id]
+		switch {
+		case !isIncluded:
+			if r.mayHaveConverted(t) {
+				converted = append(converted, t.Id)
 			}
 			continue
+		case r.requested[t.Id] != nil:
+			targets = append(targets, r.requested[t.Id])
+		case t.Before != nil:
+			restored := r.restoring(t, reason)
+			if restored == nil {
+				continue
+			}
+			targets = append(targets, restored)
+		case reason == pb.Target_RELATED && r.failure == nil: // It works, and only has to return its port.
+			targets = append(targets, &pb.Target{Id: t.Id, Goal: pb.Target_STOPPED, Change: scaling(t.Id, 0), Reason: reason})
+		default:
+			removed := removal(t.Id, t.Pod)
+			removed.Reason, removals = reason, append(removals, removed)
 		}
-		if t.Before == nil {
-			deleted, undone = append(deleted, t.Id), append(undone, t.Id)
-		} else if restored := o.restoring(part, t, reason, slices.Concat(withdrawn, o.uncommittedVersions(t.Id))); restored != nil {
-			rollback.Targets, undone = append(rollback.Targets, restored), append(undone, t.Id)
-		}
+		undone = append(undone, t.Id)
 	}
-	rollback.Targets = append(rollback.Targets, o.returning(part, undone)...)
-	for _, id := range deleted {
-		t := removal(id, false)
-		t.Reason, rollback.Targets = reasons[id], append(rollback.Targets, t)
-	}
-	if rollback.Targets != nil {
-		o.add(rollback)
-	}
+	return slices.Concat(targets, r.returning(undone), removals), converted
 }
 
-// holdOf returns why an app without progress must not be rolled back yet; nil if it can be.
-func (o *operation) holdOf(t *pb.Target) *pb.Hold {
-	app := o.cluster.App(t.Id)
-	// An old task that doesn't end is usually on a host whose loss isn't known yet.
-	isUnreachable := func(task *pb.Task) bool {
-		return task.GetState() == "TASK_UNREACHABLE" || task.GetState() == "TASK_KILLING" && task.GetVersion() < definition.ConfigurationOf(app.App)
-	}
-	hasLostTask := app.GetLastFailure().GetTaskId() != t.Before.GetFailedTask() && endedWithHost(app) && o.awaitsReplacement(t, app)
-	switch {
-	case hasLostTask || slices.ContainsFunc(app.GetTasks(), isUnreachable):
-		return &pb.Hold{Kind: pb.Hold_LOST_HOST, AppId: t.Id}
-	case o.isStartingOnVolume(t):
-		return &pb.Hold{Kind: pb.Hold_STARTING_ON_VOLUME, AppId: t.Id}
-	}
-	return nil
-}
-
-// awaitsReplacement reports whether an app still lacks the task of its last failure, and has no sign that the host has returned.
-func (o *operation) awaitsReplacement(t *pb.Target, app *pb.AppStatus) bool {
-	if slices.ContainsFunc(app.Tasks, func(task *pb.Task) bool {
-		return task.GetState() == "TASK_RUNNING" && task.GetHost() == app.LastFailure.GetHost()
-	}) {
-		return false
-	}
-	if canaries := unreadyCanaries(app); canaries != nil {
-		return app.CountRunning(t.Version, true) < canaries.Instances
-	}
-	if app.Rollout.GetPhase() == pb.RolloutRecord_PENDING { // It has only old instances.
-		return app.Running+app.Finished < t.Before.GetInstances()
-	}
-	return !o.isComplete(app) && !hasStartingTask(t, app)
-}
-
-// endedWithHost reports whether the last failure of an app is the loss or the reboot of a host.
-func endedWithHost(app *pb.AppStatus) bool {
-	last := app.GetLastFailure()
-	end := termination.Stored(last.GetTermination(), last.GetMessage())
-	// A stored failure has no reason, but the built-in executor reports a cause unless it has died. That usually means a reboot, so it
-	// counts against the version only if it happens repeatedly.
-	isBuiltIn := definition.Settings{}.OwnExecutor(app.GetApp()) == ""
-	executorDied := end.GetCause() == "" && isBuiltIn && app.GetRollout().GetFailures() < Tolerated
-	return task.LostWithHost(mesos.TaskState(mesos.TaskState_value[last.GetState()]), end, executorDied)
-}
-
-func (o *operation) isStartingOnVolume(t *pb.Target) bool {
-	app := o.cluster.App(t.Id)
-	return hasStartingTask(t, app) && appdata.Writes(app.App) && app.Rollout.GetFailures() < Tolerated
-}
-
-// hasStartingTask reports whether a task of the awaited configuration runs, and isn't ready.
-func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
-	var started int32
-	for _, task := range app.GetTasks() {
-		if task.IsLive() && task.GetState() != "TASK_STAGING" && task.GetVersion() >= definition.ConfigurationOf(app.App) {
-			started++
-		}
-	}
-	return started > 0 && app.App.GetVersion() <= t.Version && started+app.Finished > app.Rollout.GetReady()
-}
-
-// toRestore returns the apps that the rollback of a part includes, with the reasons.
-func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb.Target_Reason {
+// reasons returns the apps that the rollback includes, with the reasons.
+func (r *rollback) reasons() map[string]pb.Target_Reason {
 	reasons := map[string]pb.Target_Reason{}
-	definitions := map[string]*pb.App{}
-	revisesApps := o.revisesApps()
 	var restored, kept, steps []*pb.Target
-	for _, t := range targets {
-		app := o.cluster.App(t.Id)
-		definitions[t.Id] = app.GetApp()
-		isUndone := app == nil || wasUndone(t, app)
+	include := func(t *pb.Target, reason pb.Target_Reason) { reasons[t.Id], restored = reason, append(restored, t) }
+	for _, t := range r.updates {
+		app := r.cluster.App(t.Id)
+		isUndone, isSettled := app == nil || wasUndone(t, app), t.Same && !t.Before.GetDeploying() && !r.revised[t.Id]
 		switch {
-		case t.Goal != pb.Target_DEPLOYED || t.Pod, !isUndone && app.App.GetVersion() > t.Version, o.mayHaveConverted(part, t):
-		case part.SecretsRestored && usesSecret(app.GetApp(), part.Secrets) && (t.Complete || isUndone):
-			reasons[t.Id], restored = pb.Target_USES_SECRET, append(restored, t)
-		case isUndone && app != nil && o.inherited(t.Id) != nil: // The abort has returned it to an uncommitted version.
-			reasons[t.Id], restored = pb.Target_REVISED, append(restored, t)
+		case r.requested[t.Id] != nil:
+			include(t, pb.Target_REQUESTED)
+		case t.Goal != pb.Target_DEPLOYED, t.Pod && !r.isCanceled, !isUndone && app.App.GetVersion() > t.Version, r.mayHaveConverted(t):
+		case r.isCanceled:
+			include(t, pb.Target_REQUESTED)
+		case usesSecret(app.GetApp(), r.secrets) && (t.Complete || isUndone):
+			include(t, pb.Target_USES_SECRET)
+		case isUndone && app != nil && r.inherited[t.Id] != nil: // The abort has returned it to an uncommitted version.
+			include(t, pb.Target_REVISED)
 		case isUndone:
 			restored = append(restored, t)
-		case !t.Complete && t.Same && !t.Before.GetDeploying() && !o.isRevised(t) && revisesApps: // It fails with a committed version.
+		case !t.Complete && isSettled && len(r.revised) > 0: // It fails with a committed version.
 		case !t.Complete:
-			reasons[t.Id], restored = pb.Target_INCOMPLETE, append(restored, t)
-		case isReversibleSuccessor(part, app.App):
-			reasons[t.Id], restored = pb.Target_PREDECESSOR, append(restored, t)
-		case o.isRevised(t):
-			reasons[t.Id], restored = pb.Target_REVISED, append(restored, t)
+			include(t, pb.Target_INCOMPLETE)
+		case r.isReversibleSuccessor(app.App):
+			include(t, pb.Target_PREDECESSOR)
+		case r.revised[t.Id]:
+			include(t, pb.Target_REVISED)
 		case app.App.RunsItself():
 			steps = append(steps, t)
 		default:
 			kept = append(kept, t)
 		}
 	}
-	// An abort undoes only versions whose instances never ran. It therefore doesn't affect complete apps with the same image.
-	sharesImage := func(a, b *pb.Target) bool {
-		return a.Before != nil && b.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && digestOrName(definition.ImageOf(definitions[a.Id])) == digestOrName(definition.ImageOf(definitions[b.Id]))
-	}
 	for i := 0; i < len(restored); i++ {
 		other := restored[i]
 		kept = slices.DeleteFunc(kept, func(t *pb.Target) bool {
-			follows := definitions[t.Id].IsComposeService() && (definitions[other.Id].IsComposeService() && sharesImage(t, other) || tradePorts(t, other))
+			follows := r.isService(t) && (r.isService(other) && r.sharesImage(t, other) || tradePorts(t, other))
 			if follows {
-				reasons[t.Id], restored = pb.Target_RELATED, append(restored, t)
+				include(t, pb.Target_RELATED)
 			}
 			return follows
 		})
 	}
 	for _, step := range steps {
-		if step.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && !slices.ContainsFunc(kept, func(t *pb.Target) bool {
-			return definitions[t.Id].IsComposeService() && sharesImage(step, t)
-		}) {
+		isNeeded := slices.ContainsFunc(kept, func(t *pb.Target) bool { return r.isService(t) && r.sharesImage(step, t) })
+		if step.Before != nil && r.blamesImages() && !isNeeded {
 			reasons[step.Id] = pb.Target_RELATED
 		}
 	}
 	return reasons
 }
 
+func (r *rollback) isService(t *pb.Target) bool { return r.cluster.Definition(t.Id).IsComposeService() }
+
+// blamesImages reports whether instances have failed. An abort undoes only versions whose instances never ran.
+func (r *rollback) blamesImages() bool {
+	return r.failure != nil && r.failure.Kind != pb.Failure_ABORTED
+}
+
+// sharesImage reports whether two updated apps have the same image, and the rollback distrusts it.
+func (r *rollback) sharesImage(a, b *pb.Target) bool {
+	imageOf := func(t *pb.Target) string { return digestOrName(definition.ImageOf(r.cluster.Definition(t.Id))) }
+	return a.Before != nil && b.Before != nil && r.blamesImages() && imageOf(a) == imageOf(b)
+}
+
+// mayHaveConverted reports whether a revised app has become ready on a writable volume with a new image. A database may then have
+// converted its files. For a user's request, only a complete update counts; the others have a consequence.
+func (r *rollback) mayHaveConverted(t *pb.Target) bool {
+	app := r.cluster.App(t.Id)
+	isWriting := appdata.Writes(app.GetApp()) && app.App.GetInstances() > 0
+	if !r.revised[t.Id] || !isWriting || wasUndone(t, app) || r.isReversibleSuccessor(app.App) {
+		return false
+	}
+	d := r.cluster.Deployment(first(app.Deployments))
+	isReached := d.StepOf(t.Id, isUpdate) <= d.GetCurrentStep() && !app.Rollout.IsAtGate()
+	isBetweenCrashes := t.Id == r.failure.GetAppId() && !app.App.IsChecked(false)
+	wasReady := r.failure != nil && isReached && !isBetweenCrashes && app.Rollout.GetReady() > 0
+	if !t.Complete && !wasReady {
+		return false
+	}
+	version := t.Before.GetVersion()
+	if a := r.inherited[t.Id]; a != nil {
+		version = a.FormerVersion
+	}
+	former := r.cluster.Version(t.Id, version)
+	return former == nil || !haveSameImage(former, app.App, r.cluster)
+}
+
 // isReversibleSuccessor reports whether an app has replaced another app in a rename that can be undone. Undoing it matters, because the
 // restored apps may use the former name. A rename can't be undone once another image has started on the data.
-func isReversibleSuccessor(part *pb.Part, app *pb.App) bool {
-	return slices.ContainsFunc(part.Targets, func(former *pb.Target) bool {
-		return former.Definition != nil && isSuccessor(former, app) && canRevertTo(app, former.Definition)
+func (r *rollback) isReversibleSuccessor(app *pb.App) bool {
+	return slices.ContainsFunc(r.updates, func(former *pb.Target) bool {
+		return isSuccessor(former, app) && (!appdata.Writes(app) || haveSameImage(former.Definition, app, r.cluster))
 	})
 }
 
-func canRevertTo(successor, former *pb.App) bool {
-	return !appdata.Writes(successor) || definition.ImageOf(successor) == definition.ImageOf(former)
-}
-
 func isSuccessor(former *pb.Target, app *pb.App) bool {
-	return !slices.Contains(former.Partners, app.GetId()) && needsResourceOf(app, former.Definition)
+	return former.Definition != nil && !slices.Contains(former.Partners, app.GetId()) && needsResourceOf(app, former.Definition)
 }
 
-// withdrawnVersions returns the versions that a rollback skips: the part's version, and the earlier unsuccessful versions of the failed
-// app. All apps of a deployment get the same version, so the list applies to all apps.
-func (o *operation) withdrawnVersions(part *pb.Part) []string {
-	withdrawn := []string{part.Version}
-	failed := part.Targets[slices.IndexFunc(part.Targets, func(t *pb.Target) bool { return t.Id == part.Failure.AppId })]
-	h := o.cluster.History(failed.Id).until(failed.Version)
-	working := h.LastWorking(failed.Before.GetInstances() == 0)
-	for i, definition := range h.Versions {
-		if working != "" && definition.GetVersion() > working && (i == 0 || !h.IsComplete(i)) {
-			withdrawn = append(withdrawn, definition.GetVersion())
-		}
-	}
-	return withdrawn
-}
-
-// restoring returns the target that restores an app of a failed part; nil if no earlier version has worked.
-func (o *operation) restoring(part *pb.Part, t *pb.Target, reason pb.Target_Reason, withdrawn []string) *pb.Target {
-	h := o.cluster.History(t.Id).until(t.Version)
-	h.Failed = slices.Concat(h.Failed, withdrawn)
+// restoring returns the change that undoes an update; nil if no earlier version has worked.
+func (r *rollback) restoring(t *pb.Target, reason pb.Target_Reason) *pb.Target {
+	h, before := r.cluster.History(t.Id).until(t.Version), t.Before.GetVersion()
+	h.Failed = slices.Concat(h.Failed, r.withdrawn[t.Id])
 	version := h.LastWorking(t.Before.GetInstances() == 0)
-	hasOtherSecrets := part.SecretsRestored && len(h.Versions) > 0 && usesSecret(h.Versions[0], part.Secrets)
-	if hasOtherSecrets && (version == "" || !t.Before.GetDeploying() && !slices.Contains(withdrawn, t.Before.GetVersion())) { // The secret has caused its failures.
-		version = t.Before.GetVersion()
-	}
-	if baseline := o.Baselines[t.Id]; o.isRevised(t) && h.index(baseline) >= 0 {
+	hasOtherSecrets := len(h.Versions) > 0 && usesSecret(h.Versions[0], r.secrets)
+	wasWorking := !t.Before.GetDeploying() && !slices.Contains(r.withdrawn[t.Id], before)
+	switch baseline := r.baselines[t.Id]; {
+	case h.index(baseline) >= 0 && !slices.Contains(h.Crashed, baseline):
 		version = baseline
+	case r.isExact && h.index(before) > 0 && h.IsComplete(h.index(before)), r.isCanceled && version == "":
+		version = before
+	case hasOtherSecrets && (version == "" || wasWorking): // The secret has caused its failures.
+		version = before
 	}
 	at := h.index(version)
 	if at < 0 {
 		return nil
 	}
-	restored := restoration(t.Id, version, reason)
+	restored := restoration(t.Id, t.Pod, version, reason)
 	restored.Retry = hasOtherSecrets
 	if step := h.Versions[at]; hasOtherSecrets && step.RunsItself() && step.IsComposeService() { // The step may have stored the new secrets, so it runs again.
 		step = proto.CloneOf(step)
-		step.Version, step.VersionInfo, step.Labels[pb.SecretsLabel] = nil, nil, o.now()
+		step.Version, step.VersionInfo, step.Labels[pb.SecretsLabel] = nil, nil, timeText(r.cluster.Now())
 		restored.Change, restored.Reason = &pb.AppChange{App: step, Kind: pb.AppChange_RESTORE}, pb.Target_REPEATED
 	}
 	return restored
 }
 
-func restoration(id, version string, reason pb.Target_Reason) *pb.Target {
-	change := &pb.AppChange{App: &pb.App{Id: &id, Version: &version}, Fields: []string{"id", "version"}}
-	return &pb.Target{Id: id, Change: change, Reason: reason, RestoredVersion: version}
+func restoration(id string, pod bool, version string, reason pb.Target_Reason) *pb.Target {
+	change := &pb.AppChange{App: reference(id, pod), Fields: []string{"id", "version"}}
+	change.App.Version = &version
+	return &pb.Target{Id: id, Pod: pod, Change: change, Reason: reason, RestoredVersion: version}
 }
 
-// returnPredecessors adds a part that recreates the apps that a part has deleted, if their successors don't exist.
-func (o *operation) returnPredecessors(part *pb.Part) {
-	if targets := o.returning(part, nil); targets != nil {
-		o.add(&pb.Part{Undoes: new(int32(slices.Index(o.Parts, part))), Targets: targets})
+// restoredDefinition returns the definition that a target of a rollback gives its app; nil if it removes or stops the app.
+func restoredDefinition(t *pb.Target, c Cluster) *pb.App {
+	switch {
+	case t.Goal != pb.Target_DEPLOYED:
+		return nil
+	case t.Change.Kind == pb.AppChange_RESTORE:
+		return t.Change.App
 	}
+	return c.Version(t.Id, t.RestoredVersion)
 }
 
-// returning returns the targets that recreate the deleted predecessors of a part. It omits a predecessor with a successor that exists and
-// is not in undone.
-func (o *operation) returning(part *pb.Part, undone []string) (targets []*pb.Target) {
-	for _, former := range part.Targets {
+// returning returns the targets that recreate the deleted apps. It omits an app with a successor that exists and is not in undone.
+func (r *rollback) returning(undone []string) (targets []*pb.Target) {
+	for _, former := range r.updates {
 		id := former.Definition.GetId()
-		if former.Definition == nil || o.cluster.App(former.Id) != nil || o.cluster.App(id) != nil {
+		if former.Definition == nil || r.cluster.App(former.Id) != nil || r.cluster.App(id) != nil {
 			continue
 		}
-		isReplaced := slices.ContainsFunc(part.Targets, func(t *pb.Target) bool {
-			app := o.cluster.App(t.Id)
+		isReplaced := slices.ContainsFunc(r.updates, func(t *pb.Target) bool {
+			app := r.cluster.App(t.Id)
 			return app != nil && !slices.Contains(undone, t.Id) && isSuccessor(former, app.App)
 		})
 		if !isReplaced {
-			change := &pb.AppChange{App: former.Definition, Kind: pb.AppChange_RESTORE, AcceptedWriters: slices.Concat(former.Partners, undone, []string{former.Id})}
-			targets = append(targets, &pb.Target{Id: id, Change: change, Reason: pb.Target_PREDECESSOR})
+			writers := slices.Concat(former.Partners, undone, []string{former.Id})
+			change := &pb.AppChange{App: former.Definition, Kind: pb.AppChange_RESTORE, AcceptedWriters: writers}
+			targets = append(targets, &pb.Target{Id: id, Pod: former.Pod, Change: change, Reason: pb.Target_PREDECESSOR})
 		}
 	}
 	return targets
 }
 
-// portPartners returns the completely updated services that have exchanged a published port with a service whose update has failed or was
-// undone.
-func portPartners(part *pb.Part) (partners []*pb.Target) {
-	for _, t := range part.Targets {
-		if t.Complete && slices.ContainsFunc(part.Targets, func(other *pb.Target) bool {
-			return !other.Complete && !isRemoved(other) && tradePorts(t, other)
-		}) {
-			partners = append(partners, t)
-		}
-	}
-	return partners
+// wasUndone reports whether the abort of its deployment has given an app its previous definition.
+func wasUndone(t *pb.Target, app *pb.AppStatus) bool {
+	return app.Rollout.GetAbort() != nil && app.Rollout.Abort.GetDeploymentId() == t.DeploymentId
 }
 
 // tradePorts reports whether one of two changes adds a fixed port that the other one removes.
@@ -341,83 +256,11 @@ func tradePorts(a, b *pb.Target) bool {
 // the same digest.
 func digestOrName(image string) string { return image[strings.IndexByte(image, '@')+1:] }
 
-// planRestore plans a rollback that a user has requested. If the app's new instances fail, the rollback also restores the other incomplete
-// apps of that deployment, and undoes its renames.
-func (o *operation) planRestore() *pb.Refused {
-	app, refused := o.onlyApp()
-	if refused != nil {
-		return refused
+// haveSameImage reports whether two stored definitions run the same image.
+func haveSameImage(a, b *pb.App, c Cluster) bool {
+	imageOf := func(def *pb.App) string {
+		name := definition.ImageOf(def)
+		return cmp.Or(first(slices.DeleteFunc(c.Images(def), func(image string) bool { return !isSameImage(image, name) })), name)
 	}
-	id, version := app.App.GetId(), o.Request.Version
-	h := o.cluster.History(id)
-	if version == "" {
-		if version = h.LastWorking(h.IsStopped(0)); version == "" {
-			return refuse(invalid, "%s has no earlier version that worked", id)
-		}
-	}
-	part := &pb.Part{Targets: []*pb.Target{restoration(id, version, pb.Target_REQUESTED)}}
-	o.add(part)
-	if at := h.index(version); at >= 0 { // Otherwise Marathon refuses the change.
-		keepScaling(part.Targets[0], app, h)
-		o.addPortPartners(part, app.App, h.Versions[at])
-	}
-	if !isStuck(app) {
-		return nil
-	}
-	planned := setOf(Apps(o.Operation))
-	deployed := o.cluster.Deployment(first(app.Deployments)).GetAffectedApps()
-	for _, other := range deployed {
-		status, h := o.cluster.App(other), o.cluster.History(other)
-		switch earlier, former := h.LastWorking(h.IsStopped(0)), o.cluster.Replaced(other); {
-		case planned[other] || status == nil:
-		case former != nil && earlier == "" && !planned[former.GetId()] && canRevertTo(status.App, former):
-			change := &pb.AppChange{App: former, Kind: pb.AppChange_RESTORE, AcceptedWriters: deployed}
-			part.Targets = append(part.Targets, &pb.Target{Id: former.GetId(), Change: change, Reason: pb.Target_PREDECESSOR}, removal(other, false))
-			planned[former.GetId()] = true
-		case earlier != "" && !o.isComplete(status):
-			part.Targets = append(part.Targets, restoration(other, earlier, pb.Target_INCOMPLETE))
-		}
-	}
-	return nil
-}
-
-// addPortPartners extends the rollback of a Compose service from latest to former. It adds the services that have exchanged a published
-// port with that service in their last update. If such a service has no earlier version, it is stopped instead.
-func (o *operation) addPortPartners(part *pb.Part, latest, former *pb.App) {
-	own := &pb.Target{Before: &pb.Before{Ports: fixedPorts(latest)}, Ports: fixedPorts(former)}
-	if !latest.IsComposeService() || slices.Equal(own.Ports, own.Before.Ports) {
-		return
-	}
-	project := appid.Parent(latest.GetId())
-	var others []*pb.App
-	for _, id := range o.cluster.Apps(project) {
-		if other := o.cluster.App(id).GetApp(); id != latest.GetId() && appid.Parent(id) == project && other.IsComposeService() && other.GetInstances() > 0 {
-			others = append(others, other)
-		}
-	}
-	for open := []*pb.Target{own}; len(open) > 0; open = open[1:] {
-		others = slices.DeleteFunc(others, func(other *pb.App) bool {
-			h := o.cluster.History(other.GetId())
-			earlier := h.LastWorking(false)
-			back, at := &pb.Target{Before: &pb.Before{Ports: fixedPorts(other)}}, h.index(earlier)
-			if at >= 0 {
-				back.Ports = fixedPorts(h.Versions[at])
-			}
-			// An update before the restored version is not part of what the rollback undoes. Versions are times.
-			if definition.ConfigurationOf(other) <= former.GetVersion() || at > 0 && h.Versions[at-1].GetVersion() <= former.GetVersion() || !tradePorts(back, open[0]) {
-				return false
-			}
-			if open = append(open, back); at >= 0 {
-				part.Targets = append(part.Targets, restoration(other.GetId(), earlier, pb.Target_RELATED))
-			} else {
-				o.add(&pb.Part{Targets: []*pb.Target{{Id: other.GetId(), Goal: pb.Target_STOPPED, Change: scaling(other.GetId(), 0), Reason: pb.Target_RELATED}}})
-			}
-			return true
-		})
-	}
-	for _, other := range others {
-		if tradePorts(own, &pb.Target{Before: &pb.Before{Ports: fixedPorts(other)}}) {
-			o.note(pb.Note_HOLDS_PORT, other.GetId())
-		}
-	}
+	return isSameImage(imageOf(a), imageOf(b))
 }

@@ -111,10 +111,8 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 	}
 	id := cmp.Or(ordered.First(open, isLate), ordered.First(open, isReached), open[0]).Id
 	failure := &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure()}
-	if rollsBack {
+	if o.noteFailure(part, failure); rollsBack || o.undoesStall(part, open) {
 		o.fail(part, failure)
-	} else {
-		o.noteFailure(part, failure)
 	}
 }
 

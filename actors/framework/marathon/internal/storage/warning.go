@@ -172,15 +172,6 @@ func (v View) newVolumeEffects(c definition.Change, mount appdata.Mount) (effect
 	return effects
 }
 
-// SeparationWarning returns the first warning of a plan that an app may not find its data after a change, although it keeps its volumes;
-// empty if there is none.
-func (v View) SeparationWarning(c definition.Change) string {
-	if effects := append(v.variableEffects(c.Before, c.After), v.hostEffects(c)...); len(effects) > 0 {
-		return effects[0].Text
-	}
-	return ""
-}
-
 // hostEffects warns if a change separates an app from the files that it has written on its host: by a changed or removed mount,
 // or by constraints that exclude the host.
 func (v View) hostEffects(c definition.Change) (effects volumeEffects) {

@@ -60,7 +60,7 @@ func (d Declared) FromFiles(paths []string) Declared {
 func (d *Declared) DefineChanges(set *flags.Set) {
 	d.Force = set.Bool("force", false, "replace deployments that are in progress, and take jobs from other groups")
 	d.Detach = set.Bool("detach", false, "don't wait until the changes are complete")
-	d.Rollback = set.Bool("rollback", false, "if new instances of an app fail, restore its last version that worked")
+	d.DefineRollback(set)
 	d.Timeout, d.Consent = DefineTimeout(set), consent.Define(set)
 }
 

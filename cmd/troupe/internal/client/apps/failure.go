@@ -32,6 +32,8 @@ func (c *Change) errorOf(ctx context.Context, n int) error {
 		return errors.Join(c.refusalOf(ctx, part), c.explainPredecessors(ctx, rollback))
 	case part.State == pb.Part_SKIPPED:
 		return c.explainSkip(ctx, part.Failure)
+	case part.Failure.GetKind() == pb.Failure_REPLACED && c.isRolledBack(part.Failure.AppId): // The part that has failed names its apps.
+		return cli.NotRunning(fmt.Errorf("%s: rolled back with its project", cli.Printable(part.Failure.AppId)))
 	case part.State == pb.Part_FAILED:
 		return cli.NotRunning(c.explainFailure(ctx, n))
 	case !operation.IsOpen(part) || *c.Detach:
@@ -44,6 +46,11 @@ func (c *Change) errorOf(ctx context.Context, n int) error {
 		return cli.NotRunning(c.explainFailure(ctx, n))
 	}
 	return cli.NotRunning(c.explainHold(ctx, part))
+}
+
+// isRolledBack reports whether an automatic rollback of the operation includes an app.
+func (c *Change) isRolledBack(id string) bool {
+	return slices.ContainsFunc(c.Op.Parts, func(part *pb.Part) bool { return part.Undoes != nil && TargetOf(part, id) != nil })
 }
 
 func (c *Change) refusalOf(ctx context.Context, part *pb.Part) error {
@@ -107,8 +114,11 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 		return errors.New(explanation)
 	case failed.Pod: // Marathon can't roll back pods.
 		explanation += "\nFix the pod, or restore its previous file, and run the command again."
-	case !c.request.Rollback:
+	case !*c.Rollback && !c.isRolledBack(failed.Id):
 		explanation += "\n" + c.advise(ctx, part, failed)
+	}
+	if part.Kept != "" {
+		explanation += "\nThe change was not rolled back, because " + strings.TrimSuffix(cli.Printable(part.Kept), ".") + "."
 	}
 	all := []error{errors.New(explanation)}
 	hasRolledBack := rollback.GetState() == pb.Part_SUCCEEDED || rollback.GetState() == pb.Part_PAUSED
@@ -118,10 +128,10 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 	case restored != nil:
 		all = append(all, errors.New(failed.Id+": "+describeRestored(restored)))
 	case slices.Contains(c.Notes(pb.Note_NEW_IMAGE_ON_VOLUME), failed.Id):
-		all = append(all, errors.New(failed.Id+": "+keepsNewImage))
+		all = append(all, errors.New(failed.Id+": "+KeepsNewImage))
 	case isVerdict && hasRolledBack && failed.Same:
 		all = append(all, errors.New(failed.Id+": It keeps its version, which this command hasn't changed. To find the cause: troupe why "+failed.Id))
-	case isVerdict && c.request.Rollback && !failed.Pod:
+	case isVerdict && *c.Rollback && !failed.Pod:
 		all = append(all, rollbackFailure("no earlier version worked"))
 	}
 	for _, t := range part.Targets {
@@ -134,7 +144,8 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 	}
 	if hasRolledBack {
 		for _, t := range rollback.Targets {
-			if t.RestoredVersion != "" && TargetOf(part, t.Id) == nil { // An earlier revision has changed it.
+			isUndone := t.RestoredVersion != "" || t.Goal == pb.Target_REMOVED
+			if isUndone && TargetOf(part, t.Id) == nil { // Another part or an earlier revision has changed it.
 				all = append(all, errors.New(t.Id+": "+describeRestored(t)))
 			}
 		}
@@ -205,12 +216,14 @@ func describeRestored(t *pb.Target) string {
 	return restored
 }
 
-const keepsNewImage = "keeps its new version, because its new image may have converted the files on its volume"
+// KeepsNewImage describes an app with the note NEW_IMAGE_ON_VOLUME.
+const KeepsNewImage = "keeps its new version, because its new image may have converted the files on its volume"
 
 // describeOther returns what the failure of one app means for the app t in the same deployment; empty if t is unaffected. restored is the
 // target for t in the rollback, or nil if the rollback doesn't include t.
 func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *pb.Target, failed string) string {
 	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
+	rollsBack := *c.Rollback || c.isRolledBack(failed)
 	incomplete := "not complete, because it is deployed together with " + failed + "."
 	switch abort := app.Rollout.GetAbort(); {
 	case (restored.GetReason() == pb.Target_RELATED || restored.GetReason() == pb.Target_REVISED) && app.RunsItself():
@@ -222,18 +235,18 @@ func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *
 	case restored != nil:
 		return describeRestored(restored)
 	case slices.Contains(c.Notes(pb.Note_NEW_IMAGE_ON_VOLUME), t.Id):
-		return keepsNewImage
+		return KeepsNewImage
 	case cli.IsNotFound(err) && !t.Pod, abort != nil && abort.GetDeploymentId() == t.DeploymentId:
 		return "not changed, because it is deployed together with " + failed
 	case slices.Contains(c.Notes(pb.Note_MOVED_PORT), t.Id) && part.Failure.Kind != pb.Failure_ABORTED:
-		return fmt.Sprintf("has given a published port to %s; to return it: troupe app rollback --force %s", failed, t.Id)
+		return fmt.Sprintf("has given a published port to %s; to return it: troupe app rollback %s", failed, t.Id)
 	case slices.Contains(c.Notes(pb.Note_MOVED_PORT), t.Id):
 		advice := "delete " + t.Id
 		if t.Before != nil {
 			advice = "rollback " + t.Id + " " + t.Before.Version
 		}
 		return "was already updated, so the move of a published port is incomplete; to return the port: troupe app " + advice
-	case t.Complete && c.request.Rollback && t.Before != nil && !t.Repeated:
+	case t.Complete && rollsBack && t.Before != nil && !t.Repeated:
 		return "keeps its new version, because its update is complete"
 	case t.Complete:
 		return ""
@@ -251,7 +264,7 @@ func (c *Change) reasonOf(ctx context.Context, t *pb.Target, f *pb.Failure) stri
 	case pb.Failure_CRASHED:
 		return DescribeCrash(f.Task.GetMessage(), f.Task.GetState(), int(f.Count))
 	case pb.Failure_STALLED:
-		if c.statuses[statusKey(t)] == "" || !c.request.Rollback { // After a rollback, only the last status line has the reason.
+		if c.statuses[statusKey(t)] == "" || !c.isRolledBack(t.Id) { // After a rollback, only the last status line has the reason.
 			c.describe(ctx, t)
 		}
 		return strings.TrimSuffix(fmt.Sprintf("no progress for %v: %s", *c.Timeout, c.statuses[statusKey(t)]), ": ")
@@ -343,8 +356,7 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	if t.Repeated { // An instance of the failing version may have been running at the start.
 		before -= t.Before.GetCurrent()
 	}
-	found, _ := ReadVersions(ctx, c.API, t.Id)
-	version, state := found.History.LastWorking(false), "No old instance is running."
+	version, state := part.Failure.GetWorkingVersion(), "No old instance is running."
 	switch {
 	case app.Rollout.IsAtGate():
 		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
@@ -370,13 +382,17 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	// The user may first follow the advice for another app, whose rollback can include this app. The advice therefore names a version.
 	// Without one, the second rollback would go back too far.
 	if t.Repeated && len(c.Op.Parts) > 1 && len(c.Deployment(ctx, t.DeploymentId).GetAffectedApps()) > 1 {
-		id = strings.TrimSpace(id + " " + version)
+		id += " " + version
 	}
+	state += " Fix it and update again"
 	// Without a verdict, Marathon still protects the deployment.
 	if part.Failure.GetKind() == pb.Failure_STALLED && app.Reason(appstate.RolloutFailed) == nil {
-		return state + " Fix it and update again with --force, or go back: troupe app rollback --force " + id
+		state += " with --force"
 	}
-	return state + " Fix it and update again, or go back: troupe app rollback " + id
+	if version == "" {
+		return state + ". To see what else you can do: troupe why " + cli.Printable(t.Id)
+	}
+	return state + ", or go back: troupe app rollback " + id
 }
 
 // shownLines is how many lines of the error output of a failed task are printed.

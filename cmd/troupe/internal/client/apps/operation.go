@@ -33,17 +33,20 @@ type Request struct {
 	Apps        []string         `json:"apps,omitempty"`
 	Group       string           `json:"group,omitempty"`
 	Version     string           `json:"version,omitempty"`
+	Deployment  string           `json:"deployment,omitempty"`
 	Base        string           `json:"base,omitempty"`
 	Profiles    []string         `json:"profiles,omitempty"`
 	// Secrets names the secrets that the command has just changed.
 	Secrets        []string  `json:"secrets,omitempty"`
-	Rollback       bool      `json:"rollback,omitempty"`
+	Rollback       *bool     `json:"rollback,omitempty"`
 	Together       bool      `json:"together,omitempty"`
 	TimeoutSeconds float64   `json:"timeoutSeconds,omitempty"`
 	Revision       *Revision `json:"revision,omitempty"`
 	Steps          []Step    `json:"steps,omitempty"`
 	DryRun         bool      `json:"dryRun,omitempty"`
 
+	// Restored names the apps that a rollback is expected to change, if the other fields don't.
+	Restored []string `json:"-"`
 	// Parameters is the query of the request, such as image=NAME@DIGEST. It applies to all deployments of the operation.
 	Parameters url.Values `json:"-"`
 }
@@ -68,7 +71,9 @@ type Change struct {
 
 // Start sends a request, with the flags of the command.
 func (f Rollouts) Start(ctx context.Context, out io.Writer, request Request) (*Change, error) {
-	request.Rollback, request.TimeoutSeconds = *f.Rollback, f.Timeout.Seconds()
+	if request.TimeoutSeconds = f.Timeout.Seconds(); f.hasRollbackFlag != nil && f.hasRollbackFlag() {
+		request.Rollback = f.Rollback
+	}
 	parameters := url.Values{"minRunningTime": {marathonapi.MinRunningTime}}
 	maps.Copy(parameters, request.Parameters)
 	if request.Parameters = parameters; *f.Force {
@@ -110,9 +115,9 @@ func (r Request) changedApps() (ids []string) {
 		ids = append(ids, appid.Absolute(fmt.Sprint(definition["id"])))
 	}
 	if r.Kind == "rollback" {
-		return r.Apps
+		ids = r.Apps
 	}
-	return ids
+	return append(ids, r.Restored...)
 }
 
 // call sends a request whose response is the operation.
@@ -216,7 +221,7 @@ func (c *Change) announce(ctx context.Context) {
 		}
 		for _, t := range part.Targets {
 			ReportOpened(ctx, c.API, c.Out, c.Before[t.Id])
-			if isPredecessor(part, t) {
+			if isPredecessor(part, t) && c.request.Kind != "rollback" {
 				fmt.Fprintf(c.Out, "app %s: stopping before its successor starts\n", t.Id)
 			}
 		}
@@ -255,7 +260,7 @@ func (c *Change) interruption(ctx context.Context) error {
 	case c.request.Secrets != nil && c.request.Revision == nil:
 		advice = ""
 	}
-	if c.request.Rollback {
+	if *c.Rollback {
 		advice = "; Marathon rolls back if new instances fail" + advice
 	}
 	return fmt.Errorf("%s%s: %w", c.continuation(), advice, context.Cause(ctx))

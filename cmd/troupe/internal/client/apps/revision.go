@@ -31,7 +31,6 @@ type Revision struct {
 	Secrets         []string `json:"secrets,omitempty"`
 	AwaitedRemovals []string `json:"awaitedRemovals,omitempty"`
 	Restores        uint32   `json:"restores,omitempty"`
-	Skipped         []string `json:"skipped,omitempty"`
 	ExactFiles      bool     `json:"-"` // a parameter of the request
 }
 

@@ -12,6 +12,8 @@ type Rollouts struct {
 	Marathon
 	Detach, Rollback *bool
 	Timeout          *time.Duration
+	// hasRollbackFlag reports whether the user has set Rollback. Otherwise, Marathon decides. It is nil for a command without that flag.
+	hasRollbackFlag func() bool
 }
 
 const defaultTimeout = 10 * time.Minute
@@ -19,6 +21,12 @@ const defaultTimeout = 10 * time.Minute
 // DefineTimeout defines the flag that limits the wait for a deployment.
 func DefineTimeout(set *flags.Set) *time.Duration {
 	return set.Duration("timeout", defaultTimeout, "how long to wait without progress; 0: no limit")
+}
+
+// DefineRollback defines the flag --rollback.
+func (f *Rollouts) DefineRollback(set *flags.Set) {
+	f.Rollback = set.Bool("rollback", false, "if new instances fail, restore the last version that worked; false: never (default: if that is harmless)")
+	f.hasRollbackFlag = func() bool { return set.Changed("rollback") }
 }
 
 // Awaiting returns rollouts with the default values, for a command that lacks these flags.

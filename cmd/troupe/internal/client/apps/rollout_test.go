@@ -62,11 +62,12 @@ func TestRollbackKeepsReasonOfFailure(t *testing.T) {
 	c, update := changeWith(t, `{"version": "2", `+check+rest), &pb.Target{Id: "/db", Version: "2"}
 	c.describe(t.Context(), update)
 	c.Rollouts = changeWith(t, `{"version": "3", "rollout": {"ready": 1}, `+rest).Rollouts
-	c.request.Rollback, c.Timeout = true, new(time.Second)
+	c.Timeout = new(time.Second)
 	c.describe(t.Context(), update)
 	if got, _ := c.describe(t.Context(), &pb.Target{Id: "/db", Version: "3"}); got != "/db: 1 of 1 new instances ready; 1 old instances still running" {
 		t.Errorf("the rollback prints %q", got)
 	}
+	c.Op.Parts = []*pb.Part{{Targets: []*pb.Target{update}}, {Undoes: new(int32(0)), Targets: []*pb.Target{{Id: "/db"}}}}
 	if got := c.reasonOf(t.Context(), update, &pb.Failure{Kind: pb.Failure_STALLED}); got != "no progress for 1s: its health check fails: 500" {
 		t.Errorf("the reason is %q", got)
 	}

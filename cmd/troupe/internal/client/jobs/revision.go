@@ -24,6 +24,7 @@ type Revision struct {
 	Jobs     []map[string]any `json:"jobs,omitempty"`
 	Remove   []string         `json:"remove,omitempty"`
 	Restores string           `json:"restores,omitempty"`
+	Recorded bool             `json:"recorded,omitempty"`
 	Force    bool             `json:"force,omitempty"`
 	ForSteps bool             `json:"forSteps,omitempty"`
 }

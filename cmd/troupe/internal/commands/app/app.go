@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -230,8 +229,15 @@ func newAppCancelCommand() *cobra.Command {
 		if *yes {
 			way.Consent.AcceptDeletion(app.GetId())
 		}
-		defer apps.ReportOpened(command.Context(), way.API, command.ErrOrStderr(), app)
-		return changeApp(command, way, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0]), nil)
+		defer watchInterruptions(command, way)()
+		request := apps.Request{Kind: "rollback", Deployment: app.Deployments[0]}
+		request.Restored = way.Deployment(command.Context(), request.Deployment).GetAffectedApps()
+		c, err := way.Awaiting().Start(command.Context(), command.ErrOrStderr(), request)
+		if err != nil {
+			return err
+		}
+		printIncluded(c, app.GetId())
+		return followAndReport(command, c)
 	}
 	return command
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -30,7 +29,6 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // This file contains `troupe app versions --group` and `troupe app rollback --group`.
@@ -46,8 +44,6 @@ type shownRevision struct {
 	Images map[string][]string `json:"images"`
 	// ChangedSince names the apps, jobs and secrets that differ from the current revision.
 	ChangedSince []string `json:"changedSince,omitempty"`
-	// Skipped names the apps and jobs that a rollback hasn't restored or removed.
-	Skipped []string `json:"skipped,omitempty"`
 }
 
 var revisionResults = map[pb.Revision_State]string{
@@ -83,7 +79,9 @@ func listRevisions(ctx context.Context, p apps.Marathon, log io.Writer, group st
 
 func showRevision(r *pb.Revision) shownRevision {
 	shown := shownRevision{Revision: r.Number, Time: r.StartedAt, Result: revisionResults[r.State], Author: r.Author, Changes: []string{}, Images: map[string][]string{}}
-	if shown.Skipped = r.Skipped; len(r.Skipped) > 0 {
+	if r.Recorded {
+		shown.Changes = append(shown.Changes, "found running")
+	} else if len(r.Skipped) > 0 {
 		shown.Changes = append(shown.Changes, fmt.Sprint("partial rollback to ", r.Restores))
 	} else if r.Restores != 0 {
 		shown.Changes = append(shown.Changes, fmt.Sprint("rollback to ", r.Restores))
@@ -111,9 +109,6 @@ func printRevisions(out io.Writer, all []shownRevision) error {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", r.Revision, r.Time, r.Result, cli.Printable(cmp.Or(r.Author, "-")), cli.Printable(strings.Join(r.Changes, ", ")))
 	}
 	for _, r := range all {
-		if len(r.Skipped) > 0 {
-			fmt.Fprintf(table, "skipped by revision %d: %s\n", r.Revision, cli.Printable(strings.Join(r.Skipped, ", ")))
-		}
 		if len(r.ChangedSince) > 0 {
 			fmt.Fprintf(table, "changed since revision %d: %s\n", r.Revision, cli.Printable(strings.Join(r.ChangedSince, ", ")))
 		}
@@ -125,7 +120,7 @@ func printRevisions(out io.Writer, all []shownRevision) error {
 func changedSince(ctx context.Context, p apps.Marathon, group string, r *pb.Revision) ([]string, error) {
 	stored, err := listSecrets(ctx, p)
 	names := prefixed("secret ", laterSecrets(stored, group, r))
-	if len(r.Jobs) == 0 {
+	if len(r.Jobs) == 0 || r.Recorded {
 		return names, err
 	}
 	found, other := jobs.Of(p.Cluster).Revision(ctx, group, r.Key)
@@ -161,21 +156,21 @@ type projectRollback struct {
 	group   string
 	jobs    *chronospb.RevisionPrepared
 	secrets *local.SecretList
-	// storedJobs names the existing jobs of the group, and laterJobs those of them that later revisions have added.
-	storedJobs, laterJobs []string
-	prune                 bool
+	// laterJobs names the existing jobs that later revisions have added.
+	laterJobs []string
+	prune     bool
 }
 
 // rollBackProject applies an earlier revision as a new one; 0 means the former one.
 func rollBackProject(command *cobra.Command, f apps.Rollouts, group string, number int, prune, yes bool) error {
 	ctx, out, chronos := command.Context(), command.OutOrStdout(), jobs.Of(f.Cluster)
-	found, err := apps.ReadRevisions(ctx, f.API, group, fmt.Sprintf("?newKey=true&rollback=%d&force=%t", number, *f.Force))
+	found, err := apps.ReadRevisions(ctx, f.API, group, fmt.Sprintf("?newKey=true&rollback=%d", number))
 	if err != nil || found.Key == "" {
 		return cmp.Or(err, noRevisions(group))
 	}
 	plan, target := projectRollback{RollbackPlan: found.Rollback, group: group, prune: prune}, found.Rollback.GetRevision()
 	if plan.secrets, err = listSecrets(ctx, f.Marathon); err == nil {
-		err = plan.prepareJobs(ctx, chronos, found, *f.Force)
+		err = f.Consent.Do(ctx, func(ctx context.Context) error { return plan.prepareJobs(ctx, chronos, found, *f.Force) })
 	}
 	if err = cmp.Or(err, checkSecrets(ctx, f, plan)); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
@@ -183,10 +178,10 @@ func rollBackProject(command *cobra.Command, f apps.Rollouts, group string, numb
 	if *f.Quiet {
 		out = io.Discard
 	}
-	effects, hasDecided := plan.print(out), command.Flags().Changed("prune")
-	forced := plan.forcedCommand(effects, hasDecided)
-	if err := effects.check(hasDecided, forced); err != nil {
-		return cli.Refused(fmt.Errorf("nothing was changed, because %w", err))
+	// Only the user knows whether a later service is a deleted one under a new name. Its work must neither run twice nor end unnoticed.
+	if created, kept := plan.print(out); created != nil && kept != nil && !command.Flags().Changed("prune") {
+		return cli.Refused(fmt.Errorf("nothing was changed, because %s would run again in addition to the later %s; "+
+			"remove the later services with --prune, or keep them with --prune=false", joinTitles(created), joinTitles(kept)))
 	}
 	if !yes {
 		if err := terminal.Confirm("Continue?"); err != nil {
@@ -194,7 +189,6 @@ func rollBackProject(command *cobra.Command, f apps.Rollouts, group string, numb
 		}
 	}
 	started, verbs := &apps.Revision{Group: group, Key: found.Key, Jobs: target.Jobs, Restores: target.Number}, map[string]string{}
-	started.Skipped = slices.Collect(maps.Keys(plan.jobs.GetSkipped()))
 	for _, job := range plan.jobs.GetChanges() {
 		started.ChangedJobs, verbs[job.After.GetName()] = append(started.ChangedJobs, job.After.GetName()), "restored"
 	}
@@ -202,36 +196,22 @@ func rollBackProject(command *cobra.Command, f apps.Rollouts, group string, numb
 		for _, name := range plan.laterJobs {
 			started.ChangedJobs, verbs[name] = append(started.ChangedJobs, name), "removed"
 		}
-		for _, app := range plan.Apps {
-			if app.After == nil && app.Skipped == "" {
-				started.AwaitedRemovals = append(started.AwaitedRemovals, app.Before.GetId())
-			} else if app.After == nil {
-				started.Skipped = append(started.Skipped, app.Before.GetId())
-			}
+	}
+	request := apps.Request{Kind: "apply", Revision: started}
+	for _, app := range plan.Apps {
+		if app.After != nil {
+			request.Restored = append(request.Restored, app.After.GetId())
+		} else if prune {
+			request.Remove = append(request.Remove, app.Before.GetId())
 		}
 	}
+	started.AwaitedRemovals = request.Remove
 	defer watchInterruptions(command, f.Marathon)()
-	if err = runAndReport(command, f, apps.Request{Kind: "apply", Remove: started.AwaitedRemovals,
-		Revision: started}); command.Context().Err() != nil {
+	if err = runAndReport(command, f, request); command.Context().Err() != nil {
 		return err
 	}
 	_, other := f.Conclude(command.Context(), out, chronos, started, verbs, err != nil)
-	if err = errors.Join(err, other); err == nil && effects.skipped != nil {
-		return fmt.Errorf("the rollback is partial, because it has skipped %s; to complete it: %s", joinTitles(effects.skipped), forced)
-	}
-	return err
-}
-
-// forcedCommand returns the command for the same rollback without skipped services.
-func (plan projectRollback) forcedCommand(e rollbackEffects, hasDecided bool) string {
-	words := []string{"troupe", "app", "rollback", "--group", plan.group, fmt.Sprint("--revision=", plan.Revision.Number), "--force"}
-	switch {
-	case hasDecided && !plan.prune:
-		words = append(words, "--prune=false")
-	case plan.prune, e.absent != nil && e.kept != nil:
-		words = append(words, "--prune")
-	}
-	return text.ShellLine(words...)
+	return errors.Join(err, other)
 }
 
 // prepareJobs completes the plan, and gives Chronos its part.
@@ -246,16 +226,13 @@ func (plan *projectRollback) prepareJobs(ctx context.Context, chronos jobs.Chron
 		return nil
 	}
 	stored, err := jobs.All(ctx, chronos)
+	plan.laterJobs = nil
 	for _, job := range stored {
-		if job.Group() != plan.group {
-			continue
-		}
-		plan.storedJobs = append(plan.storedJobs, job.Name)
-		if slices.Contains(added, job.Name) && !slices.Contains(plan.Revision.Jobs, job.Name) {
+		if job.Group() == plan.group && slices.Contains(added, job.Name) && !slices.Contains(plan.Revision.Jobs, job.Name) {
 			plan.laterJobs = append(plan.laterJobs, job.Name)
 		}
 	}
-	part := jobs.Revision{Force: force}
+	part := jobs.Revision{Force: force, Recorded: plan.Revision.Recorded}
 	if len(plan.Revision.Jobs) > 0 {
 		part.Restores = plan.Revision.Key
 	}
@@ -268,31 +245,13 @@ func (plan *projectRollback) prepareJobs(ctx context.Context, chronos jobs.Chron
 	return err
 }
 
-// rollbackEffects contains the titles of services. absent lists the skipped ones that don't exist, and kept the later ones without --prune.
-type rollbackEffects struct{ changed, created, removed, kept, skipped, absent []string }
-
-// check returns why a rollback can't begin. Any later service may be a deleted one under a new name, which only the user knows. Its work
-// must neither run twice nor end unnoticed. hasDecided means that the command line has a value for --prune.
-func (e rollbackEffects) check(hasDecided bool, forcedCommand string) error {
-	switch {
-	case e.absent != nil:
-		return fmt.Errorf("the project would lack %s; to restore all services: %s", joinTitles(e.absent), forcedCommand)
-	case e.skipped != nil && len(e.changed)+len(e.created)+len(e.removed) == 0:
-		return errors.New("all services that differ were skipped; to restore them: " + forcedCommand)
-	case e.created != nil && e.kept != nil && !hasDecided:
-		return fmt.Errorf("%s would run again in addition to the later %s; remove the later services with --prune, or keep them with --prune=false",
-			joinTitles(e.created), joinTitles(e.kept))
-	}
-	return nil
-}
-
 func joinTitles(titles []string) string { return cli.Printable(strings.Join(titles, ", ")) }
 
 // checkSecrets returns an error if a restored definition needs a secret that was deleted.
 func checkSecrets(ctx context.Context, f apps.Rollouts, plan projectRollback) (err error) {
 	var needed []string
 	for _, app := range plan.Apps {
-		if app.Skipped == "" && app.After != nil {
+		if app.After != nil {
 			needed = append(needed, exposure.ReferencesOfApp(app.After).Secrets...)
 		}
 	}
@@ -308,55 +267,41 @@ func checkSecrets(ctx context.Context, f apps.Rollouts, plan projectRollback) (e
 	return err
 }
 
-// print returns the services that differ.
-func (plan projectRollback) print(out io.Writer) (e rollbackEffects) {
+// print returns the titles of the services that return, and of the later ones that stay.
+func (plan projectRollback) print(out io.Writer) (created, kept []string) {
 	line := func(format string, args ...any) { fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...))) }
-	service := func(title, reason string, exists bool, before, after proto.Message) {
-		if reason != "" {
-			if e.skipped = append(e.skipped, title); !exists {
-				e.absent = append(e.absent, title)
-			}
-			line("! %s  is skipped, because %s; --force restores it", title, reason)
-		} else if !exists {
-			e.created = append(e.created, title)
+	service := func(title string, exists bool, before, after proto.Message) {
+		if !exists {
+			created = append(created, title)
 			line("+ %s", title)
-		} else {
-			e.changed = append(e.changed, title)
-			line("~ %s", title)
-			for _, difference := range diff.Differences(settingsOf(before), settingsOf(after)) {
-				line("    %s", difference)
-			}
+			return
+		}
+		line("~ %s", title)
+		for _, difference := range diff.Differences(settingsOf(before), settingsOf(after)) {
+			line("    %s", difference)
 		}
 	}
-	later := func(title, reason string) {
-		switch {
-		case !plan.prune:
-			e.kept = append(e.kept, title)
-			line("note: the %s was added later, and stays; --prune removes it", title)
-		case reason != "":
-			e.skipped = append(e.skipped, title)
-			line("! %s  is skipped, because %s; --force removes it", title, reason)
-		default:
-			e.removed = append(e.removed, title)
+	later := func(title string) {
+		if plan.prune {
 			line("- %s", title)
+			return
 		}
+		kept = append(kept, title)
+		line("note: the %s was added later, and stays; --prune removes it", title)
 	}
 	line("%s: restoring revision %d of %s", plan.group, plan.Revision.Number, plan.Revision.StartedAt)
 	for _, app := range plan.Apps {
 		if app.After == nil {
-			later("app "+app.Before.GetId(), app.Skipped)
+			later("app " + app.Before.GetId())
 		} else {
-			service("app "+app.After.GetId(), app.Skipped, app.Before != nil, app.Before, app.After)
+			service("app "+app.After.GetId(), app.Before != nil, app.Before, app.After)
 		}
 	}
 	for _, job := range plan.jobs.GetChanges() {
-		service("job "+job.After.GetName(), "", job.Before != nil, job.Before, job.After)
-	}
-	for _, name := range slices.Sorted(maps.Keys(plan.jobs.GetSkipped())) {
-		service("job "+name, plan.jobs.Skipped[name], slices.Contains(plan.storedJobs, name), nil, nil)
+		service("job "+job.After.GetName(), job.Before != nil, job.Before, job.After)
 	}
 	for _, name := range plan.laterJobs {
-		later("job "+name, "")
+		later("job " + name)
 	}
 	for _, name := range laterSecrets(plan.secrets, plan.group, plan.Revision) {
 		line("note: the secret %s has changed since, and keeps its present value", name)
@@ -364,7 +309,7 @@ func (plan projectRollback) print(out io.Writer) (e rollbackEffects) {
 	for _, id := range plan.Releases {
 		line("note: the release of %s has run since, and is not undone", id)
 	}
-	return e
+	return created, kept
 }
 
 // settingsOf returns the JSON of a definition, without its version.

@@ -19,12 +19,10 @@ import (
 func defineRollouts(set *flags.Set) apps.Rollouts {
 	marathon := apps.DefineMarathonChange(set)
 	defer set.Section("Deployment")()
-	return apps.Rollouts{
-		Marathon: marathon,
-		Detach:   set.Bool("detach", false, "don't wait until the change is complete"),
-		Rollback: set.Bool("rollback", false, "if new instances fail, restore the last version that worked"),
-		Timeout:  apps.DefineTimeout(set),
-	}
+	f := apps.Rollouts{Marathon: marathon, Detach: set.Bool("detach", false, "don't wait until the change is complete")}
+	f.DefineRollback(set)
+	f.Timeout = apps.DefineTimeout(set)
+	return f
 }
 
 // rollOut changes an app, waits until new instances have replaced the old ones, and prints the result.

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
@@ -101,7 +103,7 @@ func newAppRollbackCommand() *cobra.Command {
 	revision := command.Flags().Int("revision", 0, "with --group, the number of the revision (default: the former one)")
 	yes := command.Flags().BoolP("yes", "y", false, "with --group, don't ask for confirmation")
 	prune := command.Flags().Bool("prune", false, "with --group, remove the apps and jobs that later revisions have added")
-	command.Flag("force").Usage += "; with --group, also restore the services that the plan skips"
+	command.Flag("force").Usage += ", and accept the consequences for files that delete none"
 	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		switch {
@@ -123,31 +125,20 @@ func newAppRollbackCommand() *cobra.Command {
 // rollBack restores a version of an app, or the last one that worked.
 func rollBack(command *cobra.Command, f apps.Rollouts, id, version string, last bool) error {
 	ctx := command.Context()
-	var found apps.Versions
-	if last {
-		var err error
-		if found, err = apps.ReadVersions(ctx, f.API, id); err != nil {
-			return err
-		}
-		if version = found.History.LastWorking(found.History.IsStopped(0)); version == "" {
-			return errors.New(id + " has no earlier version that worked" + mentionPrune(ctx, f.API, id))
-		}
-	}
-	if former, err := f.AppVersion(ctx, id, version); err == nil { // The rollback reports errors.
-		if err := confirmEffects(command, f, former); err != nil {
-			return err
-		}
-	}
+	found, _ := apps.ReadVersions(ctx, f.API, id) // The rollback reports errors.
 	request := requestFor("rollback", id, false)
-	request.Version = cmp.Or(version, " ") // An empty argument names no version.
+	if !last {
+		request.Version = cmp.Or(version, " ") // An empty argument names no version.
+	}
 	c, err := f.Start(ctx, command.ErrOrStderr(), request)
-	if cli.IsNotFound(err) {
+	if cli.IsNotFound(err) || last && rest.StatusOf(err) == http.StatusUnprocessableEntity {
 		return fmt.Errorf("%w%s", err, mentionPrune(ctx, f.API, id))
 	} else if err != nil {
 		return err
 	}
-	if last && !*f.Quiet {
-		keepsSize := c.Op.Parts[0].Targets[0].Change.GetKind() == pb.AppChange_RESTORE // The app was scaled after its failed update.
+	restored := c.Op.Parts[0].Targets[0]
+	if version = restored.RestoredVersion; last && !*f.Quiet && slices.Contains(found.Versions, version) {
+		keepsSize := restored.Change.GetKind() == pb.AppChange_RESTORE // The app was scaled after its failed update.
 		fmt.Fprintf(c.Out, "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.ChangesTo(version, keepsSize)))
 		if earlier := found.History.BeforeScaling(version); earlier != "" {
 			fmt.Fprintf(c.Out, "%s: this only undoes the scaling; to undo the last update: troupe app rollback %[1]s %s\n", cli.Printable(id), cli.Printable(earlier))
@@ -181,14 +172,22 @@ func printIncluded(c *apps.Change, id string) {
 			switch {
 			case t.Goal == pb.Target_STOPPED:
 				fmt.Fprintln(c.Out, cli.Printable(t.Id+": stopping"+port+"; to start it with the next apply, add --instances=file"))
-			case t.Reason == pb.Target_PREDECESSOR:
-				fmt.Fprintln(c.Out, cli.Printable(t.Id+": creating it again, because it was renamed in the same deployment"))
+			case t.Id == id:
+			case t.Goal == pb.Target_REMOVED:
+				fmt.Fprintln(c.Out, cli.Printable(t.Id+": deleting it, because the same change has created it"))
+			case t.RestoredVersion == "":
+				fmt.Fprintln(c.Out, cli.Printable(t.Id+": creating it again, because the same change has deleted it"))
 			case t.Reason == pb.Target_RELATED:
 				fmt.Fprintln(c.Out, cli.Printable(t.Id+": restoring version "+t.RestoredVersion+port))
 			case t.Reason == pb.Target_INCOMPLETE:
 				fmt.Fprintln(c.Out, cli.Printable(t.Id+": restoring version "+t.RestoredVersion+", because its update with "+id+" is incomplete"))
+			default:
+				fmt.Fprintln(c.Out, cli.Printable(t.Id+": restoring version "+t.RestoredVersion+", because it was changed together with "+id))
 			}
 		}
+	}
+	for _, other := range c.Notes(pb.Note_NEW_IMAGE_ON_VOLUME) {
+		fmt.Fprintf(c.Out, "%s: %s\n", cli.Printable(other), apps.KeepsNewImage)
 	}
 	for _, other := range c.Notes(pb.Note_HOLDS_PORT) {
 		fmt.Fprintf(c.Out, "warning: %s publishes a port of this version, so %s needs another host; to free the port: troupe app stop %[1]s\n", cli.Printable(other), cli.Printable(id))
