@@ -66,12 +66,20 @@ func (p planner) planSteps(ctx context.Context, groups, services, changedJobs []
 			addTag(tag.Pushed, pb.OperationStep_SUCCESS, tag.owner)
 		}
 	}
+	awaited := map[string][]string{} // by job; parents come first
 	for _, c := range changedJobs {
-		one := newStep(c, references.Step_CHANGE_JOB, jobs.GroupOf(c.definition.fields), pb.OperationStep_LAST)
-		if c.first { // The job becomes an app.
+		one := newStep(c, references.Step_CHANGE_JOB, jobs.GroupOf(c.definition.fields), pb.OperationStep_SUCCESS)
+		one.Apps = append(servicesOfJob(c, services), c.writers...)
+		for _, parent := range listAt(c.definition.fields, "parents") {
+			one.Apps = distinct(append(one.Apps, awaited[fmt.Sprint(parent)]...))
+		}
+		switch awaited[c.ID] = one.Apps; {
+		case c.first: // The job becomes an app.
 			one.When = pb.OperationStep_FIRST
-		} else if c.Action != remove {
-			one.When, one.Apps = pb.OperationStep_SUCCESS, append(servicesOfJob(c, services), c.writers...)
+		case c.Action == remove:
+			one.When = pb.OperationStep_LAST
+		case p.marathon.IsDetached() && len(one.Apps)+len(p.tags) == 0: // The apps may wait for a long time.
+			one.When = pb.OperationStep_START
 		}
 		steps = append(steps, one)
 	}
