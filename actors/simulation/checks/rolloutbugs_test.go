@@ -68,6 +68,14 @@ var rolloutBugs = []*bug{
 			}
 		}),
 	},
+	{
+		name: "drops the rollback in a failover", checker: "failure", says: "doesn't say why",
+		plant: misloadParts(func(_ *pb.StartOperation, part *pb.Part) {
+			if part.State == pb.Part_DEPLOYING && part.Undoes == nil {
+				part.State, part.Failure = pb.Part_FAILED, &pb.Failure{AppId: part.Targets[0].Id}
+			}
+		}),
+	},
 }
 
 // misload returns a bug that modifies the entries with a prefix when Marathon loads them.

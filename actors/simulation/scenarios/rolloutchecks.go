@@ -24,7 +24,7 @@ import (
 //
 //	failover  a new leader changes no slot's version when it loads the state
 //	frozen    a failing build gets no slot after its rollout has failed, and none at all if new instances start first
-//	files     no build starts on a volume that a later one has had
+//	files     no build starts on a volume that a later one has had, except in a rollback
 //	stable    after the faults, each slot that a failing build hasn't got runs the stable version
 //	progress  a failed rollout can be replaced without force; after the faults, a good build runs everywhere, and a failing one has failed
 //
@@ -179,7 +179,8 @@ func (w *rolloutWorkload) launched(info *mesos.TaskInfo) {
 	for _, resource := range info.Resources {
 		volume += resource.GetDisk().GetPersistence().GetId()
 	}
-	if w.shape >= onOwnVolumes && w.tasks[id] < w.volumes[volume] {
+	isRestored := w.tasks[id] == buildOf(w.definitionAt(w.stored.GetRollout().GetTarget()))
+	if w.shape >= onOwnVolumes && w.tasks[id] < w.volumes[volume] && !isRestored {
 		w.cluster.Fail("files", "%s starts the build %d on %s, which the build %d has had", id, w.tasks[id], volume, w.volumes[volume])
 	}
 	w.volumes[volume] = w.tasks[id]

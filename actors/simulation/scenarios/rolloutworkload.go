@@ -16,8 +16,9 @@ import (
 	simulationpb "github.com/troupe-project/troupe/messages/simulation"
 )
 
-// With Rollouts, an operator updates one app, mostly with failing builds, and never rolls back. The app is scaled at any time, its
-// instances are killed and moved, and all hosts reboot. Marathon often fails when it stores a step. rolloutchecks.go contains the checks.
+// With Rollouts, an operator updates one app, mostly with failing builds, and sometimes with the default rollback. The app is scaled at
+// any time, its instances are killed and moved, and all hosts reboot. Marathon often fails when it stores a step. rolloutchecks.go
+// contains the checks.
 
 const (
 	rolledApp                       = partnerGroup + "/app"
@@ -197,7 +198,10 @@ func (w *rolloutWorkload) apply(b build) *pb.StartOperation {
 		app.Instances, app.Members, app.Container = nil, new(int32(3)), mount(&pb.PersistentVolume{Name: new("data")})
 		app.Networks = []*pb.Network{{Mode: new("host")}}
 	}
-	return &pb.StartOperation{Changes: []*pb.AppChange{{App: app, Whole: true, Declared: true}}, Timeout: durationpb.New(20 * time.Second)}
+	return &pb.StartOperation{
+		Changes: []*pb.AppChange{{App: app, Whole: true, Declared: true}}, Timeout: durationpb.New(20 * time.Second),
+		RollbackIfHarmless: w.dice.Intn(3) == 0,
+	}
 }
 
 // rebootAll cuts the power of all agents.
