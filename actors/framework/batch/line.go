@@ -131,6 +131,10 @@ func (q *queue) updateLine(s *framework.Session, j *job) {
 		j.line, r.revive, r.idleSweeps = &line{shape: j.shape(), since: now(s)}, true, 0
 		r.lines.Set(j.shape(), j.line)
 	}
+	if j.prefersNetwork() && (!q.network.isWanted || len(j.line.jobs) == 0 && j.progress.Started == 0) {
+		q.network.isWanted = true
+		q.network.ask(s)
+	}
 	j.line.jobs = slices.Insert(j.line.jobs, j.line.position(j), j)
 }
 

@@ -136,6 +136,9 @@ func (q *queue) answerOffers(s *framework.Session, r *role, rooms []*room, gathe
 
 // startItems starts as many items of a job as fit, and reports whether there was one.
 func (q *queue) startItems(s *framework.Session, j *job, rooms []*room) (started bool) {
+	if j.prefersNetwork() && !q.network.isKnown {
+		return false
+	}
 	for j.canStart() && (!j.submission.Confined || q.running[j.role()]+j.weight() <= maxRunning) {
 		var chosen []*room // by rank
 		for len(rooms) > 0 && j.tasksIn(rooms[0]) == 0 {
@@ -190,7 +193,8 @@ func (q *queue) start(s *framework.Session, j *job, rooms []*room) {
 	tasks := make([]*mesos.TaskInfo, len(rooms))
 	for rank := range rooms {
 		var err error
-		if tasks[rank], err = j.task(s.FrameworkID().GetValue(), item, rank, need); err != nil { // An upgrade has made the rules stricter.
+		hasNetwork := j.prefersNetwork() && q.network.agents[rooms[rank].agent()]
+		if tasks[rank], err = j.task(s.FrameworkID().GetValue(), item, rank, need, hasNetwork); err != nil { // An upgrade has made the rules stricter.
 			attempt{j, item.Index}.decide(pb.Outcome_ERROR, err.Error())
 			q.setState(j, item, pb.State_FAILED)
 			q.cancelRest(j, item.Message)

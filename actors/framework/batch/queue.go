@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Kind is the kind of the queue in recordings.
@@ -75,6 +76,7 @@ type queue struct {
 	total        size                   // of the capacity
 	sightings    map[string]sighting    // by the ID of the agent
 	versions     *local.ClusterVersions // with the quotas
+	network      network
 	// services contains what other frameworks use on each agent, and lastEnds when an attempt has recently ended there.
 	services map[string]size
 	lastEnds map[string]float64
@@ -115,6 +117,7 @@ func (q *queue) Config() string { return framework.ConfigText(q.config) }
 func (q *queue) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
 	q.connected, q.rolesChanged = true, true
 	q.troubles.Begin(s)
+	q.network.ask(s)
 	if q.resuming {
 		q.chores.Set(s, resumeChore, resumeDelay)
 		q.chores.Set(s, resumeAllChore, framework.HostTaskTimeout)
@@ -169,6 +172,8 @@ func (q *queue) Receive(s *framework.Session, msg actors.Message) {
 		q.versions = msg
 	case *pb.Capacity:
 		q.setCapacity(s, msg)
+	case *wire.NetworkJoined:
+		q.networkJoined(msg)
 	case *local.DeadlineDue:
 		q.due(s, msg)
 	case *pb.Submit, *pb.ChangeJob, *pb.FindJob, *pb.FindJobs, *pb.FindMetrics:
@@ -196,6 +201,7 @@ func (q *queue) due(s *framework.Session, msg *local.DeadlineDue) {
 	} else if chore == sweepChore {
 		q.expire(s)
 		q.sweepRoles()
+		q.network.ask(s)
 		q.troubles.Report(s, append(q.findTroubles(s), q.recentEnds(s)...))
 	}
 }

@@ -42,7 +42,7 @@ func (j *job) need() resources.Resources {
 }
 
 // task describes a task of an item's latest attempt.
-func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.Resources) (*mesos.TaskInfo, error) {
+func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.Resources, hasNetwork bool) (*mesos.TaskInfo, error) {
 	spec, id, peers := j.spec(), pb.AttemptID(j.id(), item), j.peers(item)
 	env, envErr := j.environment(item, rank, peers)
 	line, lineErr := j.shellLine(item, rank)
@@ -51,8 +51,8 @@ func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.
 	}
 	env["TROUPE_BATCH_FRAMEWORK"] = frameworkID
 	short := framework.Task{ID: pb.TaskID(id, rank), Image: spec.Image, Command: line, Env: env, SecretEnv: spec.SecretEnv}
-	if spec.Image != "" && spec.Tasks > 1 {
-		short.NetworkName = peers[rank]
+	if spec.Image != "" && spec.Tasks > 1 || hasNetwork {
+		short.NetworkName = j.networkName(item, rank)
 	}
 	task := short.Info()
 	task.Name, task.Resources = new(fmt.Sprint("batch-", j.id())), taken.Protos()
@@ -95,10 +95,14 @@ func (j *job) peers(item *pb.Item) (names []string) {
 		case len(item.Tasks) == 1:
 			names = append(names, "localhost")
 		default:
-			names = append(names, strings.ReplaceAll(pb.TaskID(pb.AttemptID(j.id(), item), rank), ".", "-"))
+			names = append(names, j.networkName(item, rank))
 		}
 	}
 	return names
+}
+
+func (j *job) networkName(item *pb.Item, rank int) string {
+	return strings.ReplaceAll(pb.TaskID(pb.AttemptID(j.id(), item), rank), ".", "-")
 }
 
 func (j *job) environment(item *pb.Item, rank int, peers []string) (env map[string]string, err error) {

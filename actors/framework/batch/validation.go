@@ -81,7 +81,7 @@ func (j *job) validate() error {
 	for range spec.Tasks {
 		item.Tasks = append(item.Tasks, &pb.Task{})
 	}
-	draft, err := j.task("", item, 0, j.need())
+	draft, err := j.task("", item, 0, j.need(), false)
 	if err != nil {
 		return err
 	}
