@@ -85,6 +85,9 @@ func (m *Master) explainConnection(w http.ResponseWriter, r *http.Request) {
 	}
 	who, query := access.Rights(r), web.Query(r)
 	connection, _ := explain.ParseConnection(query.Get("app"), query.Get("to")) // sourceOfConnection has validated it.
+	if groups := m.view.ConfinedGroups(connection.From); groups != nil {
+		connection.IsConfined, connection.IsClosed = true, m.view.ClosesPort(connection.Name, connection.Port, groups)
+	}
 	explanation := connection.Explain(shown, who, func(probe *wire.ProbePort) *wire.PortProbed {
 		probed, err := askMaster[*wire.PortProbed](r.Context(), m, probe)
 		if err != nil {

@@ -3,6 +3,8 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,27 +22,33 @@ type Connection struct {
 	From, Name string
 	// Port is 0 if it isn't checked.
 	Port uint16
+	// IsConfined means that the client's instances are confined. IsClosed means that the name is that of a host, whose port Troupe
+	// assigns to tasks, and which no task of the client's groups has.
+	IsConfined, IsClosed bool
 }
 
 // ParseConnection parses an app's ID, and NAME or NAME:PORT.
 func ParseConnection(from, to string) (Connection, error) {
 	name, port, hasPort := strings.Cut(to, ":")
+	if address, err := netip.ParseAddrPort(to); err == nil { // It can be one of IPv6.
+		name, port = address.Addr().String(), strconv.Itoa(int(address.Port()))
+	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if name == "" || hasPort && (err != nil || number == 0) {
 		return Connection{}, fmt.Errorf("expected NAME:PORT with a port from 1 to 65535, such as db:5432, got %q", to)
 	}
-	return Connection{appid.Absolute(from), name, uint16(number)}, nil
+	return Connection{From: appid.Absolute(from), Name: name, Port: uint16(number)}, nil
 }
 
 // probedInstances is the number of instances whose port is checked.
 const probedInstances = 20
 
-// Explain checks name, group, instances, tunnel and port in this order. The result has the first failure as its only
+// Explain checks confinement, name, group, instances, tunnel and port in this order. The result has the first failure as its only
 // reason. network must contain the table. probe is called concurrently.
 func (c Connection) Explain(network *routing.Network, who rights.Set, probe func(*wire.ProbePort) *wire.PortProbed) *Explanation {
 	to := c.Name
 	if c.Port != 0 {
-		to += ":" + strconv.Itoa(int(c.Port))
+		to = net.JoinHostPort(to, strconv.Itoa(int(c.Port)))
 	}
 	e := &Explanation{About: "connection", Name: "from " + c.From + " to " + to, Summary: "It fails.", Reasons: []*Reason{}}
 	check := &connectionCheck{Connection: c, e: e, agents: map[string]*routing.AgentState{}}
@@ -48,7 +56,8 @@ func (c Connection) Explain(network *routing.Network, who rights.Set, probe func
 	for _, a := range network.Agents {
 		check.agents[a.AgentId] = a
 	}
-	if check.network(network) && check.name(who) && check.instances() && check.tunnels() && check.port(probe) {
+	isResolved := check.confinement() && check.network(network) && check.name(who)
+	if isResolved && check.instances() && check.tunnels() && check.port(probe) {
 		e.Summary = fmt.Sprintf("It works: %s is %s, with %s.", c.Name, check.target.Id, count(len(check.targets), "instance"))
 		if check.target.Hostname == "" && !check.table.Endpoints[check.targets[0].Instance].GetReady() {
 			e.Summary += " No instance is ready yet, so running ones get the connections."
@@ -70,6 +79,19 @@ type connectionCheck struct {
 func (c *connectionCheck) fail(cause, advice, format string, args ...any) bool {
 	c.e.Because(cause, fmt.Sprintf(format, args...), advice)
 	return false
+}
+
+func (c *connectionCheck) confinement() bool {
+	const lift = "an admin of / can set `confined: false` for the app (in a Compose file: in `x-troupe`)."
+	switch address, _ := netip.ParseAddr(c.Name); {
+	case !c.IsConfined:
+	case address.Is6():
+		return c.fail("confined", "Use an IPv4 address. Otherwise, "+lift, "%s is confined, so it can't connect by IPv6", c.From)
+	case c.IsClosed && len(c.table.Named(c.Name)) == 0:
+		return c.fail("confined", "Connect to the name of the app in a shared network, or give it a fixed port. Otherwise, "+lift,
+			"%s is confined, so port %d of %s is closed to it: no app of its groups has that port", c.From, c.Port, c.Name)
+	}
+	return true
 }
 
 func (c *connectionCheck) network(network *routing.Network) bool {

@@ -119,6 +119,11 @@ func TestWhoReachesPorts(t *testing.T) {
 		if err := reaches(app, db); err == nil || !strings.Contains(err.Error(), "Connection refused") {
 			t.Errorf("%s to /prod/db: %v", app, err)
 		}
+		for to, isBlocked := range map[string]bool{db: true, "[2001:db8::2]:80": true, fixed: false, bridged: false} {
+			if got := troupe(t, environment, "why", app, "--to="+to); strings.Contains(got.stdout, "`confined: false`") != isBlocked {
+				t.Errorf("why %s --to=%s: %v", app, to, got)
+			}
+		}
 	}
 
 	stack := func(ports string) string {

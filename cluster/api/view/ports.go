@@ -1,11 +1,16 @@
 package view
 
 import (
+	"path"
+	"slices"
+	"strings"
+
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/porttable"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -76,5 +81,43 @@ func (v *OfMaster) Confinement() (isLimited bool, taskPorts *mesos.Value_Ranges)
 			all = append(all, resources.Range{Begin: uint64(r[0]), End: uint64(r[1])})
 		}
 	}
-	return isLimited, resources.NewRanges(all...).Proto()
+	isUnknown := v.recovering.Len() > 0 && all == nil // No agent has returned after a failover.
+	return isLimited || isUnknown, resources.NewRanges(all...).Proto()
+}
+
+// ConfinedGroups returns routing.PortGroups of an app's confined instance; nil if it has none.
+func (v *OfMaster) ConfinedGroups(app string) []string {
+	prefix := strings.ReplaceAll(strings.TrimPrefix(app, "/"), "/", "_") + ".instance-"
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.frameworks.Read {
+		for task := range node.tasks[local.TaskChanged_ACTIVE].Read {
+			isOwn := strings.HasPrefix(task.GetTaskId().GetValue(), prefix) && secrets.GroupOf(task.Labels) == path.Dir(app)
+			if isOwn && secrets.IsConfined(task.Labels) && !task.GetState().IsTerminal() {
+				return routing.PortGroups(path.Dir(app), task.Container)
+			}
+		}
+	}
+	return nil
+}
+
+// ClosesPort reports whether confined containers in these groups can't reach a port of a host, which is given by a name or an address.
+func (v *OfMaster) ClosesPort(host string, port uint16, groups []string) (isClosed bool) {
+	tasks, open := v.TasksWithPorts(), append(routing.Visible(groups), routing.AllGroups)
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.agents.Read {
+		if node.fact == nil || node.fact.Agent.GetHostname() != host && !slices.Contains(node.fact.Host.GetAddresses(), host) {
+			continue
+		}
+		id := node.fact.Agent.GetId().GetValue()
+		own := slices.DeleteFunc(slices.Clone(tasks), func(task *mesos.Task) bool { return task.GetAgentId().GetValue() != id })
+		for _, entry := range porttable.OpenPorts(id, own) {
+			if slices.Contains(open, entry.Group) && slices.Contains(entry.Ports, uint32(port)) {
+				return false
+			}
+		}
+		isClosed = isClosed || slices.ContainsFunc(routing.PortRanges(node.fact.Total), func(r [2]uint16) bool { return r[0] <= port && port <= r[1] })
+	}
+	return isClosed
 }
