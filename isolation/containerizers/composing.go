@@ -80,7 +80,7 @@ func (s *Composing) Launch(order *local.LaunchContainer, launched func(pid uint3
 	launched = func(pid uint32, err error) {
 		done()
 		if err == nil {
-			s.watchImage(order.GetContainerId(), time.Now().Add(digestInterval))
+			s.watchImage(order.GetContainerId(), time.Now().Add(checkInterval(order)))
 		}
 		report(pid, err)
 	}

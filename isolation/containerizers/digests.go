@@ -11,10 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distribution/reference"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/secret"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -23,14 +25,16 @@ import (
 )
 
 // A version of an app keeps its image when the tag moves, and registries delete images without a tag. The agent checks the
-// images of its running tasks, so that the loss is known before another agent needs the image.
+// images of its running tasks, so that the loss is known before another agent needs the image. So is a login that has expired.
 
 const (
 	// digestInterval is the time between two checks of an image.
 	digestInterval = 24 * time.Hour
 	// digestRetryInterval replaces it for an image that is lost, or for which the registry hasn't answered.
 	digestRetryInterval = time.Hour
-	digestTimeout       = 15 * time.Second
+	// loginInterval replaces it for an image with a login, which can expire within hours. A refused one is checked at each auditInterval.
+	loginInterval = 10 * time.Minute
+	digestTimeout = 15 * time.Second
 )
 
 // digestWatch contains the containers with local.ImageLabel.
@@ -45,6 +49,28 @@ type watchedImage struct {
 	// Guarded by digestWatch.mu:
 	next time.Time
 	lost bool
+	// denied means that the registry refuses the current value of the container's login.
+	denied bool
+}
+
+// loginOf returns the name of the secret with which the image of a container is pulled; empty if there is none.
+func loginOf(order *local.LaunchContainer) string {
+	return secrets.Name(order.GetContainer().GetMesos().GetImage().GetDocker().GetConfig().GetReference().GetName())
+}
+
+// checkInterval returns the time between two successful checks of a container's image.
+func checkInterval(order *local.LaunchContainer) time.Duration {
+	if loginOf(order) != "" {
+		return loginInterval
+	}
+	return digestInterval
+}
+
+// withCurrentLogin returns a copy of a container's order with the value that its login has now, unlike its other secrets.
+func (s *Composing) withCurrentLogin(ctx context.Context, running *local.LaunchContainer) (order *local.LaunchContainer, err error) {
+	order = proto.CloneOf(running)
+	order.Container.Mesos, err = secret.Fill(new(secret.Container).Context(ctx, running), s.secrets, order.Container.Mesos)
+	return order, err
 }
 
 // engineOf returns the order of a container, and the engine that has its image; nil if there is none.
@@ -104,12 +130,12 @@ func (s *Composing) watchedImages() (entries []*watchedImage) {
 
 // lookUpFor asks the registry for an image with the credentials and labels of a container.
 func (s *Composing) lookUpFor(ctx context.Context, running *local.LaunchContainer, image string) (digest string, err error) {
-	id, order := running.GetContainerId(), proto.CloneOf(running)
-	_, engine := s.engineOf(id)
+	_, engine := s.engineOf(running.GetContainerId())
 	if engine == nil {
 		return "", container.ErrUnknownContainer
 	}
-	if order.Container.Mesos, err = secret.Fill(s.of(id).SecretContext(ctx, id), s.secrets, order.Container.Mesos); err != nil {
+	order, err := s.withCurrentLogin(ctx, running)
+	if err != nil {
 		return "", fmt.Errorf("%w: %v", errNoSecret, err)
 	}
 	if docker := order.Container.Docker; docker != nil {
@@ -161,35 +187,63 @@ func (s *Composing) checkDigests(ctx context.Context) {
 			results[object+entry.image] = err
 		}
 		s.digests.mu.Lock()
-		switch {
-		case err == nil:
-			entry.next, entry.lost = time.Now().Add(digestInterval), false
-		case errors.Is(err, errNoSecret): // The masters provide secrets after the agent has registered.
-			entry.next = time.Now().Add(auditInterval)
-		default:
-			entry.next, entry.lost = time.Now().Add(digestRetryInterval), entry.lost || errors.Is(err, fs.ErrNotExist)
-		}
+		entry.record(err, time.Now())
 		s.digests.mu.Unlock()
 	}
 }
 
-// lostImages returns the results of checkDigests, once for each app.
-func (s *Composing) lostImages() (found []*trouble.Trouble) {
+// record notes the result of a check, and schedules the next one.
+func (w *watchedImage) record(err error, now time.Time) {
+	switch {
+	case err == nil:
+		w.next, w.lost, w.denied = now.Add(checkInterval(w.order)), false, false
+	case errors.Is(err, errNoSecret): // The masters provide secrets after the agent has registered.
+		w.next = now.Add(auditInterval)
+	case errors.Is(err, images.ErrDenied) && loginOf(w.order) != "":
+		w.next, w.denied = now.Add(auditInterval), true
+	case errors.Is(err, fs.ErrNotExist):
+		w.next, w.lost, w.denied = now.Add(digestRetryInterval), true, false
+	default:
+		w.next = now.Add(min(digestRetryInterval, checkInterval(w.order)))
+	}
+}
+
+// trouble returns why other hosts can't pull the image; nil if no reason is known.
+func (w *watchedImage) trouble() *trouble.Trouble {
+	object, next := definitionOf(w.order.GetTaskId())
+	found := &trouble.Trouble{Next: next, Affected: []string{object}, AffectedCount: 1}
+	switch {
+	case w.denied:
+		registry := ""
+		if named, err := reference.ParseNormalizedNamed(w.image); err == nil {
+			registry = reference.Domain(named)
+		}
+		found.Kind, found.Next = "login_refused", text.ShellLine("troupe", "secret", "set", loginOf(w.order), "--registry="+registry, "--user=USER")
+		found.Text = fmt.Sprintf("the registry %s refuses the login in the secret %s, so other hosts can't start %s; store a new one",
+			registry, loginOf(w.order), object)
+	case w.lost:
+		if id, isApp := strings.CutPrefix(object, "app "); isApp {
+			found.Next = text.ShellLine("troupe", "app", "restart", "--pull", id)
+		}
+		found.Kind = "image_lost"
+		found.Text = fmt.Sprintf("the registry no longer has the image '%s' of %s, so other hosts can't start it; "+
+			"push it again, or deploy the current image of the tag", w.image, object)
+	default:
+		return nil
+	}
+	return found
+}
+
+// unavailableImages returns the results of checkDigests, once for each app.
+func (s *Composing) unavailableImages() (found []*trouble.Trouble) {
 	entries := s.watchedImages()
 	s.digests.mu.Lock()
 	defer s.digests.mu.Unlock()
 	for _, entry := range entries {
-		object, next := definitionOf(entry.order.GetTaskId())
-		if !entry.lost || slices.ContainsFunc(found, func(t *trouble.Trouble) bool { return t.Affected[0] == object }) {
-			continue
+		one := entry.trouble()
+		if one != nil && !slices.ContainsFunc(found, func(t *trouble.Trouble) bool { return t.Affected[0] == one.Affected[0] }) {
+			found = append(found, one)
 		}
-		if id, isApp := strings.CutPrefix(object, "app "); isApp {
-			next = text.ShellLine("troupe", "app", "restart", "--pull", id)
-		}
-		found = append(found, &trouble.Trouble{
-			Kind: "image_lost", Next: next, Affected: []string{object}, AffectedCount: 1,
-			Text: fmt.Sprintf("the registry no longer has the image '%s' of %s, so other hosts can't start it; push it again, or deploy the current image of the tag", entry.image, object),
-		})
 	}
 	return found
 }

@@ -8,9 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -83,10 +80,8 @@ func (s *Composing) AuditImages(ctx context.Context) {
 		if time.Now().Before(entry.next) {
 			continue
 		}
-		id := entry.order.GetContainerId()
-		order := proto.CloneOf(entry.order)
-		var err error
-		if order.Container.Mesos, err = secret.Fill(s.of(id).SecretContext(ctx, id), s.secrets, order.Container.Mesos); err != nil {
+		order, err := s.withCurrentLogin(ctx, entry.order)
+		if err != nil {
 			continue // The masters provide secrets after the agent has registered.
 		}
 		decided, err := entry.engine.CheckImage(ctx, order)
@@ -113,7 +108,7 @@ func (s *Composing) ImageTroubles() (found []*trouble.Trouble) {
 			Text: fmt.Sprintf("%s is running, but would no longer start: image '%s': %v", object, imageOf(entry.order), entry.problem),
 		})
 	}
-	return append(found, s.lostImages()...)
+	return append(found, s.unavailableImages()...)
 }
 
 // definitionOf returns the app or job of a task, and the command that shows it.

@@ -77,7 +77,10 @@ var denial = pattern.Of(`(?i)unauthorized|denied|no basic auth credentials|403 F
 // use describes the container's use of a stored image. The engine asks the registry, because it knows its certificates.
 func (ct *dockerContainer) use(named reference.Named, id string) (imageaccess.Use, error) {
 	credentials, err := ct.credentials(named.String())
-	use := imageaccess.Use{Image: named.String(), ID: id, Group: secrets.GroupOf(ct.order.GetLabels()), Login: credentials}
+	use := imageaccess.Use{Image: named.String(), ID: id, Login: credentials}
+	if secrets.IsConfined(ct.order.GetLabels()) {
+		use.Group = secrets.GroupOf(ct.order.GetLabels())
+	}
 	if shared, _ := ct.agentCredentials(named); credentials != "" && credentials == shared {
 		use.Login = imageaccess.AgentLogin
 	}

@@ -90,8 +90,11 @@ func TestStoredImageNeedsOwnPassword(t *testing.T) {
 	s.start("", "private:1", "", "")
 	s.down.Store(true)
 	s.start("/a", "private:1", "right", "")
+	s.start("/a", "private:1", "renewed", "") // The group has pulled it.
+	s.start("/a", "private:1", "", unconfirmed)
 	s.start("/b", "public:1", "", "")
 	s.start("/b", "private:1", "", unconfirmed)
+	s.start("/b", "private:1", "renewed", unconfirmed)
 }
 
 // Version 0.1.0 has stored images without a ledger.

@@ -93,7 +93,7 @@ func (v *OfMaster) AddSecretUsers(list []*local.SecretInfo, principals []string)
 			if !slices.Contains(secret.Revisions.GetHolders(), revision.KeyOf(task.Labels)) {
 				changed = max(changed, secret.Revisions.GetCommitted())
 			}
-			if started, ok := task.FirstTimestamp(); ok && started < changed {
+			if started, ok := task.FirstTimestamp(); ok && started < changed && !onlyPullsWith(task.Task, name) {
 				user.Outdated++
 			}
 		}
@@ -162,4 +162,11 @@ func (v *OfMaster) SecretDemands(principals []string) (demands []SecretDemand) {
 		}
 	}
 	return demands
+}
+
+// onlyPullsWith reports whether a secret is the login for the image of a task, and not also one of its files.
+func onlyPullsWith(task *mesos.Task, name string) bool {
+	isNamed := func(secret *mesos.Secret) bool { return secrets.Name(secret.GetReference().GetName()) == name }
+	isMounted := slices.ContainsFunc(task.GetContainer().GetVolumes(), func(v *mesos.Volume) bool { return isNamed(v.GetSource().GetSecret()) })
+	return isNamed(task.GetContainer().GetMesos().GetImage().GetDocker().GetConfig()) && !isMounted
 }

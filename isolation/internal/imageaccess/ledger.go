@@ -5,8 +5,8 @@
 //	_, err = ledger.Admit(ctx, use)            // before the use of a stored image
 //	err = ledger.Pulled(ctx, use)              // after each pull, also for unconfined containers
 //
-// A stored image gives a confined container nothing that its own credentials couldn't have pulled. The ledger remembers
-// the registry's consent, so that containers also start while the registry is down.
+// A stored image gives a confined container nothing that the credentials of its group couldn't have pulled. The ledger remembers
+// the registry's consent, so that containers also start while the registry is down, or after a renewed login has expired.
 package imageaccess
 
 import (
@@ -40,7 +40,7 @@ const AgentLogin = "agent"
 type Use struct {
 	// Image is the full name, and ID identifies the stored content.
 	Image, ID string
-	// Group is that of the container.
+	// Group is that of a confined container; empty for others.
 	Group string
 	// Login identifies the container's credentials for the registry; empty: it has none.
 	Login string
@@ -85,7 +85,16 @@ func (e *entry) digest(login string) string {
 }
 
 func (e *entry) allows(use Use) bool {
-	return e.ID == use.ID && (e.Public || slices.Contains(e.Logins, e.digest(use.Login)))
+	isAccepted := func(login string) bool { return slices.Contains(e.Logins, e.digest(login)) }
+	return e.ID == use.ID && (e.Public || isAccepted(use.Login) || isAccepted(use.groupLogin()))
+}
+
+// groupLogin stands for all logins of the container's group. It is Login unless the container is confined and has its own one.
+func (use Use) groupLogin() string {
+	if use.Group == "" || use.Login == "" || use.Login == AgentLogin {
+		return use.Login
+	}
+	return "group " + use.Group
 }
 
 // accept records that the registry has provided the content with this ID for a login.
@@ -147,7 +156,11 @@ func (l *Ledger) Admit(ctx context.Context, use Use) (decided bool, err error) {
 	// If an update fails, the registry is asked again next time.
 	switch inherited := slices.Contains(known.Inherited, use.Group); {
 	case err == nil:
-		_ = l.update(use.Image, func(e *entry) { e.accept(use.ID, login) })
+		_ = l.update(use.Image, func(e *entry) {
+			if e.accept(use.ID, login); login != "" {
+				e.accept(use.ID, use.groupLogin())
+			}
+		})
 		return true, nil
 	case !errors.Is(err, images.ErrDenied) && !errors.Is(err, egress.ErrForbidden):
 		if inherited {
@@ -170,6 +183,7 @@ func (l *Ledger) Pulled(ctx context.Context, use Use) error {
 	public := use.Login != "" && use.ask(ctx, true) == nil
 	return l.update(use.Image, func(e *entry) {
 		e.Inherited = nil
+		e.accept(use.ID, use.groupLogin())
 		if e.accept(use.ID, use.Login); public {
 			e.Public = true
 		}

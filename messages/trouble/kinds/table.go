@@ -150,6 +150,7 @@ var table = []Kind{
 	{"definition_outdated", notice, critical, Work, Separate, usual, "A stored app, pod or job breaks a rule of the installed version."},
 	{"secret_missing", warning, warning, Work, Separate, usual, "An app or job uses a deleted secret, so its next task can't start."},
 	{"image_lost", warning, warning, Work, Separate, 15 * time.Minute, "The registry no longer has the image of a running task."},
+	{"login_refused", warning, warning, Work, Separate, 15 * time.Minute, "A registry refuses the login for the image of a running task."},
 	{"host_exposed", warning, warning, Work, Separate, usual, "A task has access to its host, and deployers control one of its inputs."},
 	{"devices_exposed", warning, warning, Work, Separate, usual, "A task of an earlier version can change the permissions of its host's device files."},
 	{"host_path_unrestored", notice, notice, Work, Separate, usual, "`troupe restore --kit` hasn't restored a host path of an app."},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/document"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/jobs"
@@ -45,8 +46,13 @@ func (s *Services) AppsUsing(ctx context.Context, name string) ([]apps.Definitio
 	}), err
 }
 
-// RefersTo reports whether the tasks of an app or pod get a secret.
-func RefersTo(one apps.Definition, name string) bool {
+// TasksGet reports whether the tasks of an app or pod get a secret, so that a new value requires a restart.
+func TasksGet(one apps.Definition, name string) bool {
+	return slices.Contains(document.TaskSecrets(one.Fields), name)
+}
+
+// refersTo also reports the logins for images.
+func refersTo(one apps.Definition, name string) bool {
 	declared, _ := one.Fields["secrets"].(map[string]any)
 	for _, secret := range declared {
 		fields, _ := secret.(map[string]any)
@@ -81,7 +87,7 @@ func (s *Services) AllUsers(ctx context.Context, name string) (users []*local.Se
 		return nil, err
 	}
 	for _, one := range definitions {
-		if RefersTo(one, name) || Protects(one, name) {
+		if refersTo(one, name) || Protects(one, name) {
 			users = append(users, UserOf(one))
 		}
 	}
@@ -115,6 +121,6 @@ func IsRejected(ctx context.Context, marathon apps.Declared, secret *local.Secre
 	definitions, _ := (&Services{Marathon: marathon}).AppsUsing(ctx, secret.Name)
 	return slices.ContainsFunc(definitions, func(one apps.Definition) bool {
 		hasNewTasks := slices.ContainsFunc(secret.Users, func(user *local.SecretUser) bool { return user.Id == one.ID && user.Tasks > user.Outdated })
-		return !one.Pod && RefersTo(one, secret.Name) && marathon.HasRejected(ctx, one.ID, ChangeTime(secret), hasNewTasks)
+		return !one.Pod && TasksGet(one, secret.Name) && marathon.HasRejected(ctx, one.ID, ChangeTime(secret), hasNewTasks)
 	})
 }

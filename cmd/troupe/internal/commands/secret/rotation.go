@@ -42,7 +42,7 @@ func checkDecided(ctx context.Context, marathon apps.Declared, name string) erro
 	definitions, _ := (&secretapi.Services{Marathon: marathon}).AppsUsing(ctx, name) // The restart reports errors.
 	var users []apps.Definition
 	for _, one := range definitions {
-		if secretapi.RefersTo(one, name) && apps.HasInstances(one) {
+		if secretapi.TasksGet(one, name) && apps.HasInstances(one) {
 			users = append(users, one)
 		}
 	}
@@ -87,7 +87,7 @@ func restartUsers(command *cobra.Command, s *secretapi.Services, secret *local.S
 		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
 	}
 	for _, one := range definitions {
-		if !one.Spec().RunsItself() || !secretapi.RefersTo(one, secret.Name) {
+		if !one.Spec().RunsItself() || !secretapi.TasksGet(one, secret.Name) {
 			continue
 		}
 		if deployments, _ := s.Marathon.Deployments(ctx); slices.ContainsFunc(deployments,
@@ -101,7 +101,7 @@ func restartUsers(command *cobra.Command, s *secretapi.Services, secret *local.S
 	}
 	definitions = slices.DeleteFunc(definitions, func(one apps.Definition) bool {
 		isOutdated := slices.ContainsFunc(outdated, func(user *local.SecretUser) bool { return user.Id == one.ID })
-		isIdle := !secretapi.RefersTo(one, secret.Name) || !apps.HasInstances(one)
+		isIdle := !secretapi.TasksGet(one, secret.Name) || !apps.HasInstances(one)
 		return isIdle || secret.Unchanged && !isOutdated || s.Marathon.IsFinished(ctx, one)
 	})
 	var pending []*local.SecretUser

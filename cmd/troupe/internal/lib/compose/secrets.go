@@ -3,9 +3,9 @@ package compose
 import (
 	"slices"
 
+	"github.com/troupe-project/troupe/cmd/internal/document"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // This file turns the change of a secret into a change of the services that use it. Each service gets the time of the change in a label.
@@ -32,9 +32,9 @@ func (s Secret) reaches(label string) bool {
 // Pending is the time of a change that isn't stored yet. It sorts after all times.
 const Pending = "now"
 
-// UsesSecrets reports whether a service refers to a secret.
+// UsesSecrets reports whether the tasks of a service get a secret.
 func (p *Project) UsesSecrets() bool {
-	return slices.ContainsFunc(p.Apps, func(one App) bool { return secretsOf(one.Fields) != nil })
+	return slices.ContainsFunc(p.Apps, func(one App) bool { return document.TaskSecrets(one.Fields) != nil })
 }
 
 // LabelSecretUsers changes the label of each existing service that lacks the value of a secret, and sets NewSecrets. The other services
@@ -49,7 +49,7 @@ func (p *Project) LabelSecretUsers(byName map[string]Secret) {
 		}
 		last, _ := field(before, "labels", marathon.SecretsLabel).(string)
 		next := last
-		for _, name := range secretsOf(one.Fields) {
+		for _, name := range document.TaskSecrets(one.Fields) {
 			secret := byName[name]
 			if secret.reaches(last) {
 				continue
@@ -81,20 +81,9 @@ func (p *Project) SecretStored(name, changedAt string) {
 func (p *Project) SecretsPrepared(names []string, key string) {
 	for _, one := range p.Apps {
 		labels, hasLabels := one.Fields["labels"].(object)
-		usesOne := slices.ContainsFunc(secretsOf(one.Fields), func(name string) bool { return slices.Contains(names, name) })
+		usesOne := slices.ContainsFunc(document.TaskSecrets(one.Fields), func(name string) bool { return slices.Contains(names, name) })
 		if hasLabels && usesOne && (p.existing.Apps[one.ID] == nil || p.NewSecrets[one.ID] != nil) {
 			labels[marathon.SecretsLabel] = key
 		}
 	}
-}
-
-// secretsOf returns the names of the secrets that an app refers to.
-func secretsOf(app object) (names []string) {
-	declared, _ := app["secrets"].(object)
-	for _, key := range sortedKeys(declared) {
-		if source, _ := field(declared[key], "source").(string); source != "" {
-			names = append(names, secrets.Name(source))
-		}
-	}
-	return names
 }
