@@ -59,7 +59,8 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 	}
 	op.Id = s.NewID()
 	m.nameSteps(s, op)
-	m.advanceOperation(s, op)
+	p := m.projectOf(op).With(revised, op.Id)
+	m.next(s, op, p)
 	if refused := operation.OnlyRefusal(op); refused != nil {
 		m.refuseChange(s, groupOf(msg.Changes), refused)
 		return
@@ -72,17 +73,9 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 			m.keepOperation(earlier)
 		}
 	}
-	if !endsAtOnce {
-		m.keepOperation(op)
-	}
-	if len(op.Steps) > 0 {
-		s.WatchRevisions()
-	}
+	m.keepChange(op, p, operation.Changed{Operation: !endsAtOnce, Project: revised != nil})
 	if isDeletion {
 		m.forgetGroup(op.Request.Group)
-	}
-	if revised != nil {
-		m.startRevision(s, revised, op)
 	}
 	m.answerWithOperations(s, op)
 }
@@ -177,11 +170,34 @@ func (m *Marathon) makeRoomFor(op *pb.Operation) *pb.Refused {
 	return nil
 }
 
-// advanceOperation takes the steps of an operation that are possible now. It reports whether the operation must be stored.
-func (m *Marathon) advanceOperation(s *framework.Session, op *pb.Operation) bool {
+// projectOf returns the project of an operation's revision; an empty one if it has none.
+func (m *Marathon) projectOf(op *pb.Operation) operation.Project {
+	return m.project(op.Request.Revision.GetGroup())
+}
+
+// advanceOperation takes the steps of a stored operation that are possible now. isModified means that the caller has changed it.
+func (m *Marathon) advanceOperation(s *framework.Session, op *pb.Operation, isModified bool) {
+	p := m.projectOf(op)
+	changed := m.next(s, op, p)
+	changed.Operation = changed.Operation || isModified
+	m.keepChange(op, p, changed)
+}
+
+// keepChange stores an operation and its revision in the same write.
+func (m *Marathon) keepChange(op *pb.Operation, p operation.Project, changed operation.Changed) {
+	if changed.Operation {
+		m.keepOperation(op)
+	}
+	if changed.Project {
+		m.keepProject(p)
+	}
+}
+
+// next calls operation.Next with the permissions of the operation's sender.
+func (m *Marathon) next(s *framework.Session, op *pb.Operation, p operation.Project) operation.Changed {
 	caller := m.caller
 	m.caller = op.Request.Caller
-	changed := operation.Advance(op, appsView{m, s}, func(step operation.Step) (*pb.AppsChanged, *pb.Refused) { return m.takeStep(s, step) })
+	changed := operation.Next(op, p, appsView{m, s}, func(step operation.Step) (*pb.AppsChanged, *pb.Refused) { return m.takeStep(s, step) })
 	m.caller = caller
 	for _, part := range op.Parts {
 		id := part.Failure.GetAppId()
@@ -292,15 +308,12 @@ func (m *Marathon) reviewOperation(s *framework.Session, id string) {
 		return
 	case op.EndedAt != "":
 		if m.hasPassed(s, parseMoment(op.EndedAt).time(), operationRetention) {
-			defer m.forgetOperation(op) // Its revision may still need it.
+			m.forgetOperation(op)
 		}
 	case m.awaitsMaster(op):
 		m.watches.read(masterSubject)
-	case m.advanceOperation(s, op):
-		m.keepOperation(op)
-	}
-	if revised := op.Request.Revision; revised != nil {
-		m.followRevision(s, revised.Group)
+	default:
+		m.advanceOperation(s, op, false)
 	}
 }
 
@@ -358,8 +371,7 @@ func (m *Marathon) answerWithOperations(s *framework.Session, all ...*pb.Operati
 func (m *Marathon) cancelOperation(s *framework.Session, msg *pb.CancelOperation) {
 	op := m.operations.get(msg.Id)
 	operation.Cancel(op)
-	m.advanceOperation(s, op)
-	m.keepOperation(op)
+	m.advanceOperation(s, op, true)
 	m.answerWithOperations(s, op)
 }
 
@@ -381,8 +393,7 @@ func (m *Marathon) resumeOperation(s *framework.Session, msg *pb.ResumeOperation
 	}
 	if part := op.Parts[msg.Part]; part.State == pb.Part_FAILING {
 		part.SecretsRestored = true
-		m.advanceOperation(s, op)
-		m.keepOperation(op)
+		m.advanceOperation(s, op, true)
 	}
 	m.answerWithOperations(s, op)
 }

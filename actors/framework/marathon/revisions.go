@@ -97,7 +97,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) ([]
 	}
 	started := p.Unrecorded(msg, view)
 	p = operation.Project{ProjectRecord: &pb.ProjectRecord{Group: p.Group, Revisions: slices.Concat(p.Revisions, started)}}
-	next, refused := p.Next(msg, view)
+	next, refused := p.NewRevision(msg, view)
 	if refused != nil {
 		return nil, nil, refused
 	}
@@ -147,20 +147,11 @@ func (m *Marathon) admitRevision(s *framework.Session, msg *pb.StartOperation) *
 	return m.checkName(asked.Group)
 }
 
-// startRevision adds the result of newRevision, whose operation has begun.
-func (m *Marathon) startRevision(s *framework.Session, added []*pb.Revision, op *pb.Operation) {
-	p := m.project(op.Request.Revision.Group)
-	for _, r := range added {
-		p.Start(r)
-	}
-	p.Last().OperationId = op.Id
-	p.Follow(op, appsView{m, s})
-	m.keepProject(p)
-}
-
+// followRevision advances the open revision of a project, unless its operation does.
 func (m *Marathon) followRevision(s *framework.Session, group string) {
-	if p := m.project(group); p.IsOpen() && p.Follow(m.operations.get(p.Last().OperationId), appsView{m, s}) {
-		m.keepProject(p)
+	p := m.project(group)
+	if op := m.operations.get(p.Last().GetOperationId()); op == nil || op.EndedAt != "" {
+		m.keepChange(op, p, operation.Next(op, p, appsView{m, s}, nil))
 	}
 }
 

@@ -88,11 +88,12 @@ func completeStep(step *references.Step) error {
 	return nil
 }
 
-// nameSteps gives the steps of a new operation their IDs, and the permissions of its sender.
+// nameSteps gives the steps of a new operation their IDs, and the permissions of its sender. Their results arrive in Revised.
 func (m *Marathon) nameSteps(s *framework.Session, op *pb.Operation) {
 	if len(op.Steps) == 0 {
 		return
 	}
+	s.WatchRevisions()
 	started := m.version(s)
 	for n, one := range op.Steps {
 		one.Step.Id, one.Step.ByAdmin = fmt.Sprintf("%s/%s/%05d", started, op.Id, n), m.rights().Level("/") == rights.Admin
@@ -130,8 +131,7 @@ func (m *Marathon) Revised(s *framework.Session, projects []*references.Project,
 			}
 		}
 		if hasResults {
-			m.advanceOperation(s, op)
-			m.keepOperation(op)
+			m.advanceOperation(s, op, true)
 		}
 	}
 	m.settle(s)

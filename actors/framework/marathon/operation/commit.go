@@ -15,8 +15,8 @@ import (
 // This file decides the outcome of the open revision. The operation has the verdict on each app. If it ends with waiting canaries or a
 // failing version, the app's own condition counts from then on.
 
-// Follow updates the open revision, and reports whether it has changed. op is its operation; nil if Marathon no longer has it.
-func (p Project) Follow(op *pb.Operation, c Cluster) (changed bool) {
+// follow updates the open revision, and reports whether it has changed. op is its operation; nil if Marathon no longer has it.
+func (p Project) follow(op *pb.Operation, c Cluster) (changed bool) {
 	r := p.Last()
 	before := proto.CloneOf(r)
 	if r.OperationId != "" {

@@ -57,7 +57,7 @@ func (d *firstDeployment) failTask(end *termination.Termination, failures int32)
 func (d *firstDeployment) after(wait time.Duration, wantRollback bool) {
 	d.t.Helper()
 	d.now = d.now.Add(wait)
-	Advance(d.op, d, func(Step) (*pb.AppsChanged, *pb.Refused) { return &pb.AppsChanged{}, nil })
+	advance(d.op, d, func(Step) (*pb.AppsChanged, *pb.Refused) { return &pb.AppsChanged{}, nil })
 	if got := len(d.op.Parts) > 1; got != wantRollback {
 		d.t.Fatalf("rollback: %t, want %t: %v", got, wantRollback, d.op)
 	}

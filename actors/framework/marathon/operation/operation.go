@@ -1,15 +1,16 @@
-// Package operation contains the rules for changes of apps that take several steps: applying files, stopping, starting and
-// restarting a group, and rolling back.
+// Package operation contains the rules for every change that Troupe's clients request: applying files, stopping, starting, restarting
+// and deleting a group, and rolling back.
 //
-// Marathon stores an operation, and advances it when its apps change or a wait ends:
+// Marathon stores a change, and calls Next when its apps change, a step has a result, or a wait ends:
 //
 //	op, refused := operation.New(request, planned, cluster)
-//	for refused == nil && op.EndedAt == "" {
-//		operation.Advance(op, cluster, send)
+//	for refused == nil && (op.EndedAt == "" || project.IsOpen()) {
+//		changed := operation.Next(op, project, cluster, send)
 //	}
 //
-// An operation consists of parts, each of which is one deployment. The next step of a part is a function of the operation and of the
-// state of the apps. These invariants hold:
+// An operation consists of parts, each of which is one deployment, and of steps for jobs, tags and groups (steps.go). If it changes a
+// Compose project, it also has a numbered revision in the project's history (project.go), which outlasts it. Next is a function of
+// these and of the state of the apps. These invariants hold:
 //
 //   - A part begins after all parts in its list `after` have succeeded, and these precede it in the operation.
 //   - An app is deleted in the deployment of the apps that take over its data or addresses, and otherwise after all other parts.
@@ -97,7 +98,7 @@ func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*p
 	return NewForRevision(request, planned, nil, c)
 }
 
-// NewForRevision is like New for a request that starts the result of Project.Next.
+// NewForRevision is like New for a request that starts the result of Project.NewRevision.
 func NewForRevision(request *pb.StartOperation, planned []*pb.PlannedChange, next *pb.Revision, c Cluster) (*pb.Operation, *pb.Refused) {
 	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
 	o.Request.Acceptance, o.Request.Steps = nil, nil // They apply only to the start.
@@ -154,9 +155,24 @@ func (o *operation) plan(planned []*pb.PlannedChange) (refused *pb.Refused) {
 	return nil
 }
 
-// Advance takes the steps that are possible now, by calling send. It reports whether the operation must be stored again. The success of a
-// part needn't be stored, because a new leader derives it from the state of the apps.
-func Advance(op *pb.Operation, c Cluster, send Sender) (changed bool) {
+// Changed tells which entries of a change must be stored again. The success of a part needn't be stored, because a new leader derives it
+// from the state of the apps.
+type Changed struct{ Operation, Project bool }
+
+// Next takes the steps of a change that are possible now, by calling send. p is the project of its revision, and otherwise empty. op is
+// nil if only the revision is left.
+func Next(op *pb.Operation, p Project, c Cluster, send Sender) (changed Changed) {
+	if op != nil && op.EndedAt == "" {
+		changed.Operation = advance(op, c, send)
+	}
+	if id := p.Last().GetOperationId(); p.IsOpen() && (op == nil || id == "" || id == op.Id) {
+		changed.Project = p.follow(op, c)
+	}
+	return changed
+}
+
+// advance is Next for the parts and steps of an open operation.
+func advance(op *pb.Operation, c Cluster, send Sender) (changed bool) {
 	o := &operation{op, c}
 	mayBegin := o.mayBegin()
 	for n := 0; mayBegin && n < len(op.Parts); n++ { // A failed part can add its rollback.

@@ -174,7 +174,7 @@ func TestLaterApplyKeepsRemovedApp(t *testing.T) {
 		return op
 	}
 	pruning := apply("/s/old")
-	Advance(pruning, s, func(Step) (*pb.AppsChanged, *pb.Refused) { return &pb.AppsChanged{}, nil })
+	advance(pruning, s, func(Step) (*pb.AppsChanged, *pb.Refused) { return &pb.AppsChanged{}, nil })
 	if !Supersede(pruning, apply()) || pruning.Parts[0].State != pb.Part_DEPLOYING || pruning.Parts[1].State != pb.Part_SKIPPED {
 		t.Errorf("got %v", pruning.Parts)
 	}
@@ -208,14 +208,14 @@ func TestVerdictAndRollback(t *testing.T) {
 			}
 			return &pb.AppsChanged{DeploymentId: "d", Version: "2"}, nil
 		}
-		Advance(op, s, send)
+		advance(op, s, send)
 		s.apps["/db"] = parse(t, &pb.AppStatus{}, test.status)
 		s.apps["/db"].App = &pb.App{Instances: new(int32(1))}
 		proto.Merge(s.apps["/db"].App, parse(t, &pb.App{}, `id: "/db" version: "2" version_info { last_config_change_at: "2" } `+test.fields))
-		Advance(op, s, send)
+		advance(op, s, send)
 		s.now = s.now.Add(time.Hour)
 		if op.Parts[0].State == pb.Part_DEPLOYING {
-			Advance(op, s, send)
+			advance(op, s, send)
 		}
 		got := op.Parts[0].State.String()
 		if part := op.Parts[0]; part.Failure != nil || part.Hold != nil {
@@ -252,13 +252,13 @@ func TestRollbackOfRename(t *testing.T) {
 		send := func(Step) (*pb.AppsChanged, *pb.Refused) {
 			return &pb.AppsChanged{DeploymentId: "d", Version: "2"}, nil
 		}
-		Advance(op, s, send)
+		advance(op, s, send)
 		pg.Version, web.Version = new("2"), new("2")
 		s.apps = map[string]*pb.AppStatus{
 			"/s/pg":  {App: pg, Deployments: []string{"d"}, Rollout: &pb.Rollout{Ready: 1}},
 			"/s/web": {App: web, Deployments: []string{"d"}, Rollout: &pb.Rollout{Failures: Tolerated}, LastFailure: &pb.TaskFailure{Version: new("2")}},
 		}
-		if Advance(op, s, send); outline(op) != "/s/pg /s/web -/s/db | "+test.want {
+		if advance(op, s, send); outline(op) != "/s/pg /s/web -/s/db | "+test.want {
 			t.Errorf("%s: got %s, want the rollback %s", name, outline(op), test.want)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
@@ -83,8 +85,8 @@ func (p Project) Versions(id string) (versions []string) {
 	return versions
 }
 
-// Next returns the revision that a request would start, before its operation has changed anything.
-func (p Project) Next(request *pb.StartOperation, c Cluster) (*pb.Revision, *pb.Refused) {
+// NewRevision returns the revision that a request would start, before its operation has changed anything.
+func (p Project) NewRevision(request *pb.StartOperation, c Cluster) (*pb.Revision, *pb.Refused) {
 	if refused := p.check(request, c); refused != nil {
 		return nil, refused
 	}
@@ -163,8 +165,20 @@ func (p Project) Baselines(next *pb.Revision, c Cluster) map[string]string {
 	return versions
 }
 
-// Start adds the result of Next, which replaces an open revision.
-func (p Project) Start(next *pb.Revision) {
+// With returns a copy of the project in which an operation has started the last of these revisions.
+func (p Project) With(added []*pb.Revision, operationID string) Project {
+	p = Project{proto.CloneOf(p.ProjectRecord)}
+	for _, r := range added {
+		p.start(r)
+	}
+	if added != nil {
+		p.Last().OperationId = operationID
+	}
+	return p
+}
+
+// start adds the result of NewRevision, which replaces an open revision.
+func (p Project) start(next *pb.Revision) {
 	if last := p.Last(); last.GetState() == pb.Revision_FAILING {
 		last.State = pb.Revision_FAILED
 	} else if p.IsOpen() {

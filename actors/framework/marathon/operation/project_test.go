@@ -55,7 +55,7 @@ func TestOutcomeAfterFailure(t *testing.T) {
 		"deleted":         {oneApp{}, pb.Revision_FAILED, false},
 	} {
 		p := awaiting(pb.Revision_FAILING)
-		p.Follow(nil, test.cluster)
+		Next(nil, p, test.cluster, nil)
 		if got, problem := p.Last().State, p.Trouble(test.cluster); got != test.want || (problem != nil) != test.hasTrouble {
 			t.Errorf("%s: got %v with the problem %v, want %v", name, got, problem, test.want)
 		}
@@ -65,10 +65,10 @@ func TestOutcomeAfterFailure(t *testing.T) {
 // A revision inherits an app that has the definition of any uncommitted revision, so that its rollback reaches the committed one.
 func TestInheritedApps(t *testing.T) {
 	p := awaiting(pb.Revision_REPLACED)
-	p.Start(&pb.Revision{Number: 2, State: pb.Revision_FAILED, Apps: []*pb.RevisedApp{{Id: "/shop/web", Version: "aborted", Changed: true, FormerVersion: "old"}}})
+	p.start(&pb.Revision{Number: 2, State: pb.Revision_FAILED, Apps: []*pb.RevisedApp{{Id: "/shop/web", Version: "aborted", Changed: true, FormerVersion: "old"}}})
 	request := &pb.StartOperation{Revision: &pb.RevisionRequest{Group: "/shop", Key: keyAt(0), Apps: []string{"/shop/web"}}}
 	for latest, want := range map[string]string{"aborted": "old", "new": "old", "old": "", "updated by hand": ""} {
-		if next, refused := p.Next(request, oneApp{latest: web(latest, 1)}); refused != nil || next.Apps[0].FormerVersion != want {
+		if next, refused := p.NewRevision(request, oneApp{latest: web(latest, 1)}); refused != nil || next.Apps[0].FormerVersion != want {
 			t.Errorf("%s: got %v, %v, want the former version %q", latest, next, refused, want)
 		}
 	}
@@ -83,7 +83,7 @@ func TestRefusedStarts(t *testing.T) {
 		"is still deploying":    {Key: keyAt(0)},
 	} {
 		asked.Group = "/shop"
-		if _, refused := awaiting(pb.Revision_PAUSED).Next(&pb.StartOperation{Revision: asked}, oneApp{}); !strings.Contains(refused.GetMessage(), want) {
+		if _, refused := awaiting(pb.Revision_PAUSED).NewRevision(&pb.StartOperation{Revision: asked}, oneApp{}); !strings.Contains(refused.GetMessage(), want) {
 			t.Errorf("%v: got %v, want %q", asked, refused, want)
 		}
 	}
@@ -98,7 +98,7 @@ func TestFormerRevision(t *testing.T) {
 			if sign == '-' {
 				r.State = pb.Revision_FAILED
 			}
-			p.Start(r)
+			p.start(r)
 		}
 		if got := p.former(oneApp{}).GetNumber(); got != want || len(p.Revisions) != min(len(history), kept+2) {
 			t.Errorf("%s: got %d of %d revisions, want %d", history, got, len(p.Revisions), want)
@@ -112,7 +112,7 @@ func TestFormerRevisionAfterRollbackOfApp(t *testing.T) {
 		p := Project{&pb.ProjectRecord{}}
 		for i, former := range []string{"", "1", "2", found} {
 			app := &pb.RevisedApp{Id: "/shop/web", Version: strconv.Itoa(i + 1), Changed: true, FormerVersion: former}
-			p.Start(&pb.Revision{Number: uint32(i + 1), State: pb.Revision_COMMITTED, Apps: []*pb.RevisedApp{app}})
+			p.start(&pb.Revision{Number: uint32(i + 1), State: pb.Revision_COMMITTED, Apps: []*pb.RevisedApp{app}})
 		}
 		if got := p.former(oneApp{latest: web("4", 1)}).GetNumber(); got != want {
 			t.Errorf("after the version %s: got revision %d, want %d", found, got, want)

@@ -58,17 +58,17 @@ func (withoutTimers) WakeAfter(time.Duration) {}
 func TestStepsFollowEachOther(t *testing.T) {
 	for refusal, want := range map[string]string{"": "SUCCEEDED SUCCEEDED FAILED", "no": "SUCCEEDED FAILED SKIPPED"} {
 		c, op := stateOf(t), parse(t, &pb.Operation{}, `request {} steps {step {kind: MOVE_TAG}} steps {step {}} steps {when: LAST, step {}}`)
-		if Advance(op, c, nil); statesOf(op) != "DUE WAITING WAITING" {
+		if advance(op, c, nil); statesOf(op) != "DUE WAITING WAITING" {
 			t.Fatalf("got %s at the start", statesOf(op))
 		}
 		Finish(op.Steps[0], &references.StepResult{})
-		if Advance(op, c, nil); statesOf(op) != "SUCCEEDED DUE WAITING" || op.EndedAt != "" {
+		if advance(op, c, nil); statesOf(op) != "SUCCEEDED DUE WAITING" || op.EndedAt != "" {
 			t.Fatalf("got %v after the tag", op)
 		}
 		Finish(op.Steps[1], &references.StepResult{Refusal: refusal})
-		Advance(op, c, nil)
+		advance(op, c, nil)
 		c.now = c.now.Add(stepLifetime)
-		if Advance(op, c, nil); statesOf(op) != want || op.EndedAt == "" {
+		if advance(op, c, nil); statesOf(op) != want || op.EndedAt == "" {
 			t.Errorf("got %v, want %s", op, want)
 		}
 	}
@@ -78,9 +78,9 @@ func TestFirstStepPrecedesParts(t *testing.T) {
 	for refusal, want := range map[string]pb.Part_State{"": pb.Part_DEPLOYING, "no": pb.Part_SKIPPED} {
 		c := stateOf(t)
 		op := parse(t, &pb.Operation{}, `request {} parts {targets {id: "/web", change {}}} steps {when: FIRST, step {kind: MOVE_TAG}}`)
-		Advance(op, c, nil)
+		advance(op, c, nil)
 		Finish(op.Steps[0], &references.StepResult{Refusal: refusal})
-		Advance(op, c, func(Step) (*pb.AppsChanged, *pb.Refused) { return nil, nil })
+		advance(op, c, func(Step) (*pb.AppsChanged, *pb.Refused) { return nil, nil })
 		if got := op.Parts[0].State; got != want {
 			t.Errorf("after the refusal %q: got %v, want %v", refusal, got, want)
 		}
