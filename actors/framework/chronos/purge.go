@@ -12,28 +12,33 @@ import (
 // The revisions of a deleted project keep the definitions of its jobs for a day. A purge removes them with the same requests as the
 // history of its apps.
 
-// storedHistory lists the jobs in the revisions of a group and its subgroups.
+// storedHistory lists the jobs of a group and its subgroups in all revisions.
 func (c *Chronos) storedHistory(group string) *marathonpb.HistoryFound {
 	var names []string
-	for project, all := range c.revisions.All() {
-		if !(rights.Share{Group: group}).Contains(project) {
-			continue
-		}
+	for all := range c.revisions.Values() {
 		for _, r := range all {
-			for _, job := range r.Jobs {
-				names = append(names, job.Name)
-			}
+			names = append(names, jobsIn(r, group)...)
 		}
 	}
 	return &marathonpb.HistoryFound{Names: slices.Compact(slices.Sorted(slices.Values(names)))}
 }
 
+// jobsIn returns the names of a record's jobs in a group and its subgroups. The record of steps can have jobs of any group.
+func jobsIn(r *pb.RevisionRecord, group string) (names []string) {
+	for _, job := range r.Jobs {
+		if (rights.Share{Group: group}).Contains(job.Group()) {
+			names = append(names, job.Name)
+		}
+	}
+	return names
+}
+
 // deleteHistory removes those revisions of a group and its subgroups that the master doesn't list.
 func (c *Chronos) deleteHistory(s *framework.Session, group string) {
 	for project := range c.revisions.All() {
-		if (rights.Share{Group: group}).Contains(project) {
-			c.forgetRevisions(project, func(r *pb.RevisionRecord) bool { return r.Unlisted != 0 })
-		}
+		c.forgetRevisions(project, func(r *pb.RevisionRecord) bool {
+			return r.Unlisted != 0 && ((rights.Share{Group: group}).Contains(project) || jobsIn(r, group) != nil)
+		})
 	}
 	c.journal.Answer(s, c.storedHistory(group))
 }

@@ -69,9 +69,19 @@ func (c *Chronos) reportSteps(s *framework.Session) {
 	}
 }
 
+// preparedFor returns the record with the job of a step; nil if there is none.
+func (c *Chronos) preparedFor(step *references.Step) *pb.RevisionRecord {
+	for group := range c.revisions.All() {
+		if r := c.revision(group, step.Key); r.GetForSteps() && step.Kind == references.Step_CHANGE_JOB {
+			return r
+		}
+	}
+	return nil
+}
+
 // takeStep returns nil for the step of another server.
 func (c *Chronos) takeStep(s *framework.Session, step *references.Step) *references.StepResult {
-	if r := c.revision(step.Group, step.Key); step.Kind == references.Step_CHANGE_JOB && r.GetForSteps() {
+	if r := c.preparedFor(step); r != nil {
 		job := ordered.First(r.Jobs, func(job *pb.Job) bool { return job.Name == step.Subject })
 		switch {
 		case slices.Contains(r.Overridden, step.Subject):

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -110,10 +111,8 @@ func (p planner) prepareSteps(ctx context.Context, steps []step) (requested []ap
 			continue
 		}
 		published := s.OperationStep.Step
-		if group == "" {
-			group = published.Group
-		}
-		if published.Group, published.Key, published.Subject = group, key, s.change.ID; s.change.Action == remove {
+		group = cmp.Or(group, published.Group) // Any group of the user can hold the jobs.
+		if published.Key, published.Subject = key, s.change.ID; s.change.Action == remove {
 			prepared.Remove = append(prepared.Remove, s.change.ID)
 		} else {
 			prepared.Jobs = append(prepared.Jobs, s.change.definition.fields)
