@@ -43,6 +43,7 @@
 // The files of the actor have these topics:
 //
 //	messages and state     marathon.go, app.go, instance.go, restore.go, write.go
+//	operations             operations.go, revisions.go, steps.go, rollback.go
 //	requests               change.go, group.go, declare.go, access.go, limits.go, confined.go, gift.go
 //	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go, rollback.go, stall.go, watch.go
 //	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go
