@@ -149,7 +149,7 @@ func TestStacksUnderTroupe(t *testing.T) {
 	applyAsDeployer(s, first)
 }
 
-// applyAsDeployer applies a stack with a token. Its apps are confined, so they don't get port 80.
+// applyAsDeployer applies a stack with a token. It gets port 80 only after an admin has given that to the group.
 func applyAsDeployer(s *site, h *host) {
 	h.MustRun(asUser(`cd proxy && (umask 077; troupe token create team --deployer=/team > credential) && echo key > key.txt && cat > more.yaml <<END
 services:
@@ -159,9 +159,11 @@ secrets: {key: {file: key.txt}}
 configs: {motd: {content: hello}}
 END`))
 	const files = " compose.yaml more.yaml --group=team --credential=credential 2>&1"
+	h.MustRun(asUser("cd proxy && ! troupe apply" + files + " > refusal 2>&1 && grep 'port 80/tcp doesn.t belong to /team' refusal"))
+	h.MustRun(asUser("cd proxy && troupe apply --timeout=3mins compose.yaml --group=team"))
 	output := h.MustRun(asUser("cd proxy && troupe apply --timeout=3mins" + files))
 	address := regexp.MustCompile(`(?m)^app /team/proxy: (http://.*)$`).FindStringSubmatch(output)
-	if address == nil || !strings.Contains(output, "/team/proxy gets any free port instead of 80") {
+	if address == nil {
 		s.t.Fatalf("apply as a deployer: %s", output)
 	}
 	awaitPage(s.t, s.Dial, address[1]+"/cgi-bin/api", "hello from api")

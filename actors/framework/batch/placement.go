@@ -194,7 +194,8 @@ func (q *queue) start(s *framework.Session, j *job, rooms []*room) {
 	for rank := range rooms {
 		var err error
 		hasNetwork := j.prefersNetwork() && q.network.agents[rooms[rank].agent()]
-		if tasks[rank], err = j.task(s.FrameworkID().GetValue(), item, rank, need, hasNetwork); err != nil { // An upgrade has made the rules stricter.
+		tasks[rank], err = j.task(s.FrameworkID().GetValue(), item, rank, need, hasNetwork)
+		if err != nil { // An upgrade has made the rules stricter.
 			attempt{j, item.Index}.decide(pb.Outcome_ERROR, err.Error())
 			q.setState(j, item, pb.State_FAILED)
 			q.cancelRest(j, item.Message)

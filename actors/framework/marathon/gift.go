@@ -196,13 +196,14 @@ func (m *Marathon) meansOtherHost(name, network, group string) bool {
 		return true
 	}
 	for _, owner := range m.apps {
-		if def := owner.definition(); appid.Parent(owner.id()) == group || !definition.IsService(def) || !slices.Contains(serviceNames(def), name) {
+		def := owner.definition()
+		if appid.Parent(owner.id()) == group || !definition.IsService(def) || !slices.Contains(serviceNames(def), name) {
 			continue
 		}
 		for _, client := range m.apps {
 			home, groups := appid.Parent(client.id()), definition.NetworkGroups(client.definition())
 			isStranger := home != group && home != appid.Parent(owner.id())
-			if isStranger && routing.Reaches(groups, []string{network}) && routing.Reaches(groups, definition.NetworkGroups(owner.definition())) {
+			if isStranger && routing.Reaches(groups, []string{network}) && routing.Reaches(groups, definition.NetworkGroups(def)) {
 				return true
 			}
 		}

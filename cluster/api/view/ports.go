@@ -117,7 +117,9 @@ func (v *OfMaster) ClosesPort(host string, port uint16, groups []string) (isClos
 				return false
 			}
 		}
-		isClosed = isClosed || slices.ContainsFunc(routing.PortRanges(node.fact.Total), func(r [2]uint16) bool { return r[0] <= port && port <= r[1] })
+		for _, r := range routing.PortRanges(node.fact.Total) {
+			isClosed = isClosed || r[0] <= port && port <= r[1]
+		}
 	}
 	return isClosed
 }

@@ -167,6 +167,7 @@ func (v *OfMaster) SecretDemands(principals []string) (demands []SecretDemand) {
 // onlyPullsWith reports whether a secret is the login for the image of a task, and not also one of its files.
 func onlyPullsWith(task *mesos.Task, name string) bool {
 	isNamed := func(secret *mesos.Secret) bool { return secrets.Name(secret.GetReference().GetName()) == name }
-	isMounted := slices.ContainsFunc(task.GetContainer().GetVolumes(), func(v *mesos.Volume) bool { return isNamed(v.GetSource().GetSecret()) })
-	return isNamed(task.GetContainer().GetMesos().GetImage().GetDocker().GetConfig()) && !isMounted
+	container := task.GetContainer()
+	isMounted := slices.ContainsFunc(container.GetVolumes(), func(v *mesos.Volume) bool { return isNamed(v.GetSource().GetSecret()) })
+	return isNamed(container.GetMesos().GetImage().GetDocker().GetConfig()) && !isMounted
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -20,10 +19,7 @@ type agent struct {
 	ID, PID, Hostname string
 	Active            bool
 	Attributes        map[string]any
-	Resources         struct {
-		GPUs  float64
-		Ports string
-	}
+	Resources         struct{ GPUs float64 }
 }
 
 // ListAgents returns the agents of the service's cluster.
@@ -77,16 +73,6 @@ func (a Agents) GPUs() map[string]int {
 		counts[one.ID] = int(one.Resources.GPUs)
 	}
 	return counts
-}
-
-// Ports returns the ports in the resources of the agents; nil if they are unknown.
-func (a Agents) Ports() (ports resources.Ranges) {
-	for _, one := range a.list {
-		if offered, err := resources.Parse("ports:"+one.Resources.Ports, "*"); err == nil { // An agent can have none.
-			ports = ports.Add(offered.Ports())
-		}
-	}
-	return ports
 }
 
 // RequireImages returns an error if it is certain that no agent can run container images. Masters don't know this, so

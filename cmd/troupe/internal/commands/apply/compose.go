@@ -242,7 +242,7 @@ func (p planner) adaptProject(ctx context.Context) error {
 	for _, planned := range p.plannedBuilds {
 		pending = append(pending, planned.ID)
 	}
-	err := p.project.Adapt(ctx, composeCluster{p, agents}, compose.Agents{Hosts: agents.Hosts(), GPUs: agents.GPUs(), Ports: agents.Ports()}, pending)
+	err := p.project.Adapt(ctx, composeCluster{p, agents}, compose.Agents{Hosts: agents.Hosts(), GPUs: agents.GPUs()}, pending)
 	if errors.Is(err, compose.ErrNoGPUs) {
 		err = fmt.Errorf("%w. %s", err, reason.EnableGPUs)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -59,7 +58,6 @@ type Volume struct {
 type Agents struct {
 	Hosts int
 	GPUs  map[string]int // by agent ID
-	Ports resources.Ranges
 }
 
 // Cluster answers the questions that depend on the apps of a project. Its methods change nothing, and are called concurrently.

@@ -193,9 +193,11 @@ func (p *Project) checkOtherProjects() {
 	for _, one := range p.Apps {
 		for _, id := range sortedKeys(p.existing.Apps) {
 			other, project := p.existing.Apps[id], appid.Parent(id)
+			if project == p.Group || sharedNames(one.Fields, other) == "" {
+				continue
+			}
 			for _, group := range networkGroups(one.Fields, p.Group) {
-				isAmbiguous := project != p.Group && sharedNames(one.Fields, other) != "" && slices.Contains(networkGroups(other, project), group)
-				if isAmbiguous && len(without(p.projectsIn(group), []string{project})) > 0 {
+				if slices.Contains(networkGroups(other, project), group) && len(without(p.projectsIn(group), []string{project})) > 0 {
 					p.warnOnce(fmt.Sprintf("%s and %s share the name %s in the network %s, where other projects reach only one of them; let these use an alias",
 						one.ID, id, sharedNames(one.Fields, other), group))
 				}

@@ -57,13 +57,14 @@ func (p *Project) joinOutsideNetwork(key string, other otherNetwork, isJoined bo
 		other, isJoined = p.findNamedNetwork(key, hasOthers)
 	}
 	// A deployer must not enter a network by choosing a name, and may lack the rights for the other group.
-	mayBeDeployers := (hasOthers || isNamed) && slices.ContainsFunc(other.members, func(id string) bool { return p.existing.Apps[id]["confined"] == true })
+	hasConfinedOwner := slices.ContainsFunc(other.members, func(id string) bool { return p.existing.Apps[id]["confined"] == true })
+	involvesDeployer := p.existing.Confined || hasConfinedOwner && (hasOthers || isNamed)
 	switch {
 	case other.group == "":
 		if isExternal && !p.isInUse(group) && len(p.ownersOf(key)) == 0 {
 			p.note(place, "no other project is in the external network %s; if one should be, check the name, or apply that project and then this one", cmp.Or(network.Name, key))
 		}
-	case !isJoined && p.isInUse(group) && (mayBeDeployers || p.existing.Confined || !isExternal):
+	case !isJoined && p.isInUse(group) && (involvesDeployer || !isExternal):
 		p.note(place, "network %s is %s, not the network of %s; to connect the projects, declare it as external in both", key, group, other.project)
 	default:
 		if p.joined[key] = other; isNamed && !isJoined {
@@ -116,8 +117,8 @@ func (p *Project) findNamedNetwork(key string, isShared bool) (found otherNetwor
 			return owner, true
 		}
 	}
-	siblings := slices.DeleteFunc(slices.Clone(owners), func(owner otherNetwork) bool { return appid.Parent(owner.project) != appid.Parent(p.Group) })
-	if len(siblings) > 0 {
+	isDistant := func(owner otherNetwork) bool { return appid.Parent(owner.project) != appid.Parent(p.Group) }
+	if siblings := slices.DeleteFunc(slices.Clone(owners), isDistant); len(siblings) > 0 {
 		owners = siblings
 	}
 	switch {
