@@ -14,8 +14,8 @@ import (
 )
 
 // The master passes the revisions in the references of frameworks on to the frameworks that watch them. The publisher stores a commit
-// first, so the master needn't wait for its registry. It also passes on the steps of changes, and their results. It doesn't store these: the
-// servers report them again to the next master.
+// first, so the master needn't wait for its registry. It also passes on the steps of changes, and their results. It doesn't store these:
+// the servers report them again to the next master.
 
 // revisionWatcher is a framework that watches revisions.
 type revisionWatcher struct {

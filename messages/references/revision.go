@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // unlistedLifetime is much longer than the time in which a client can start the revision that it has prepared.
@@ -76,11 +77,11 @@ func CheckRevision(group, key string) error {
 	return nil
 }
 
-var stepKey = regexp.MustCompile(`^[A-Za-z0-9]{1,64}$`)
+var stepKey = pattern.Of(`^[A-Za-z0-9]{1,64}$`)
 
 // CheckStepKey returns an error unless a group and a key can identify the prepared jobs of steps.
 func CheckStepKey(group, key string) error {
-	if !isGroup(group) || !stepKey.MatchString(key) {
+	if !isGroup(group) || !stepKey().MatchString(key) {
 		return fmt.Errorf("invalid group %.100q or key %.100q of steps: expected a path such as /shop, and up to 64 letters and digits", group, key)
 	}
 	return nil

@@ -197,7 +197,8 @@ func (m *Marathon) keepChange(op *pb.Operation, p operation.Project, changed ope
 func (m *Marathon) next(s *framework.Session, op *pb.Operation, p operation.Project) operation.Changed {
 	caller := m.caller
 	m.caller = op.Request.Caller
-	changed := operation.Next(op, p, appsView{m, s}, func(step operation.Step) (*pb.AppsChanged, *pb.Refused) { return m.takeStep(s, step) })
+	send := func(step operation.Step) (*pb.AppsChanged, *pb.Refused) { return m.takeStep(s, step) }
+	changed := operation.Next(op, p, appsView{m, s}, send)
 	m.caller = caller
 	for _, part := range op.Parts {
 		id := part.Failure.GetAppId()

@@ -45,7 +45,8 @@ type pendingCommit struct {
 }
 
 func (m *Marathon) project(group string) operation.Project {
-	return operation.Project{ProjectRecord: cmp.Or(m.projects.byGroup.Get(group), &pb.ProjectRecord{Format: operation.Format, Group: group})}
+	empty := &pb.ProjectRecord{Format: operation.Format, Group: group}
+	return operation.Project{ProjectRecord: cmp.Or(m.projects.byGroup.Get(group), empty)}
 }
 
 // checkRevisions returns why revisions can't be used. Until the master has reported the versions, existing projects show that they can.

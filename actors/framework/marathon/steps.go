@@ -51,8 +51,8 @@ func (m *Marathon) stepsOf(msg *pb.StartOperation) (steps []*pb.OperationStep, r
 		return nil, refusal.Conflict("%v", unsupported)
 	}
 	for n, requested := range msg.Steps {
-		asked := requested.GetStep()
-		step := &references.Step{Kind: asked.GetKind(), Group: appid.Absolute(asked.GetGroup()), Subject: asked.GetSubject(), Key: asked.GetKey()}
+		asked := cmp.Or(requested.Step, &references.Step{})
+		step := &references.Step{Kind: asked.Kind, Group: appid.Absolute(asked.Group), Subject: asked.Subject, Key: asked.Key}
 		if err := completeStep(step); err != nil {
 			return nil, refusal.Invalid("steps(%d): %v", n, err)
 		}
@@ -62,7 +62,8 @@ func (m *Marathon) stepsOf(msg *pb.StartOperation) (steps []*pb.OperationStep, r
 		if size += 100 + proto.Size(step); size > maxStepBytes {
 			return nil, refusal.Invalid("The steps exceed the limit of %d KB; change fewer jobs at once", maxStepBytes>>10)
 		}
-		steps = append(steps, &pb.OperationStep{Step: step, When: requested.When, Apps: requested.Apps, Dependencies: requested.Dependencies})
+		admitted := &pb.OperationStep{Step: step, When: requested.When, Apps: requested.Apps, Dependencies: requested.Dependencies}
+		steps = append(steps, admitted)
 	}
 	if jobs, hasJobs := groupSteps[msg.Kind]; hasJobs && msg.Group != "" && unsupported == nil {
 		steps = append(steps, &pb.OperationStep{Step: &references.Step{Kind: jobs.kind, Group: appid.Absolute(msg.Group)}, When: jobs.when})

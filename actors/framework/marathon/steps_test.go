@@ -49,7 +49,8 @@ func TestPublicationOfSteps(t *testing.T) {
 		t.Fatalf("got %v after a failover, want a due step", project.Steps)
 	}
 	project.Steps[0] = project.Steps[0].WithResult(&references.StepResult{})
-	w.receive(master, &wire.RevisionsChanged{Sequence: lastSent[*wire.WatchRevisions](w).Sequence, Projects: []*references.Project{project}})
+	watch := lastSent[*wire.WatchRevisions](w)
+	w.receive(master, &wire.RevisionsChanged{Sequence: watch.Sequence, Projects: []*references.Project{project}})
 	w.see(w.rt.Advance(time.Second))
 	w.receive(client, &pb.FindOperations{})
 	if op := lastSent[*pb.OperationsFound](w).Operations[0]; op.EndedAt == "" || op.Steps[0].State != pb.OperationStep_SUCCEEDED {

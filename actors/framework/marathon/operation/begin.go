@@ -189,7 +189,8 @@ func (o *operation) conflictingDeployments(changed []string) (blocking, replaced
 }
 
 // replaces reports whether the operation may replace a deployment without force. It may if the deployment waits for a stuck rollout of
-// one of the operation's apps, and no other app would be left half updated. APPLY and DELETE also may if they remove all apps of the deployment.
+// one of the operation's apps, and no other app would be left half updated. APPLY and DELETE also may if they remove all apps of the
+// deployment.
 func (o *operation) replaces(d *pb.Deployment) bool {
 	targets := map[string]*pb.Target{}
 	for _, part := range o.Parts {

@@ -83,7 +83,8 @@ func TestRefusedStarts(t *testing.T) {
 		"is still deploying":    {Key: keyAt(0)},
 	} {
 		asked.Group = "/shop"
-		if _, refused := awaiting(pb.Revision_PAUSED).NewRevision(&pb.StartOperation{Revision: asked}, oneApp{}); !strings.Contains(refused.GetMessage(), want) {
+		_, refused := awaiting(pb.Revision_PAUSED).NewRevision(&pb.StartOperation{Revision: asked}, oneApp{})
+		if !strings.Contains(refused.GetMessage(), want) {
 			t.Errorf("%v: got %v, want %q", asked, refused, want)
 		}
 	}
