@@ -57,3 +57,31 @@ func TestComposeEditedFile(t *testing.T) {
 	p.succeeds("", "apply", "--accept=leave-data:/shop/proxy.conf", file)
 	expect("other")
 }
+
+// A service whose check fails stays healthy while it has retries left.
+func TestComposeRetriesOfCheck(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const check = `command: sleep 999, healthcheck: {test: "test ! -e /broken", interval: 1s, retries: %d}`
+	p.succeeds("", "apply", p.with(`services: {patient: {BASE, `+check+`}, strict: {BASE, `+check+`}}`, 10000, 2))
+	for service, want := range map[string]bool{"patient": true, "strict": false} {
+		p.succeeds("", "exec", "shop/"+service, "--", "touch", "/broken")
+		eventually(t, "the check of "+service+" fails", func() error {
+			var found struct {
+				Tasks []struct {
+					HealthCheckResults []struct {
+						Alive               bool
+						ConsecutiveFailures int
+					}
+				}
+			}
+			if err := p.marathon.get("/v2/apps/shop/"+service+"/tasks", &found); err != nil || len(found.Tasks) != 1 {
+				return errorUnless(false, found, err)
+			}
+			results := found.Tasks[0].HealthCheckResults
+			return errorUnless(len(results) == 1 && results[0].ConsecutiveFailures > 0 && results[0].Alive == want, results, nil)
+		})
+	}
+}
