@@ -32,11 +32,11 @@ func TestUploadsSurviveLossOfWebHost(t *testing.T) {
 	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-lb")
 	first.await(installation, "troupe agents", " active ")
 	second.MustRun(asUser(first.MustRun("troupe invite")))
-	first.awaitOutput("troupe agents", "(?s) active .* active ")
+	first.awaitOutput("troupe agents", second.address+" +active ")
 	first.await(installation, "troupe app list", "^")
 
 	first.MustRun("echo S3_SECRET=sesame > .env; cat > compose.yaml <<'END'\n" + local.Replace(file[1]) + "END\ntroupe apply compose.yaml --timeout=3mins")
-	if tasks := first.MustRun("troupe tasks"); !strings.Contains(tasks, first.name) || !strings.Contains(tasks, second.name) {
+	if tasks := first.MustRun("troupe tasks"); !strings.Contains(tasks, first.address) || !strings.Contains(tasks, second.address) {
 		t.Fatalf("the replicas don't run on both hosts:\n%s", tasks)
 	}
 	const curl, site = "curl --silent --fail --max-time 10 --header Host:shop.localhost ", " http://127.0.0.1/$name"

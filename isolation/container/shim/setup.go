@@ -199,7 +199,10 @@ func (s *Spec) setHostname() error {
 	if s.Namespaces&syscall.CLONE_NEWUTS == 0 {
 		return errors.New("the container has no new UTS namespace")
 	}
-	return syscall.Sethostname([]byte(s.Hostname))
+	if err := syscall.Sethostname([]byte(s.Hostname)); err != nil || s.Domainname == "" {
+		return err
+	}
+	return syscall.Setdomainname([]byte(s.Domainname))
 }
 
 // setSysctls writes to the host's /proc, whose files refer to the namespaces of the writer.

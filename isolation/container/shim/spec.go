@@ -43,8 +43,9 @@ type Spec struct {
 	DistinctPIDs bool
 	// Subreaper starts the command below a process that reaps and stops what it leaves behind; see subreaper.go.
 	Subreaper bool
-	// Hostname is the name of the host in a new UTS namespace. If it is empty, the name is inherited.
-	Hostname string
+	// Hostname is the name of the host in a new UTS namespace, and Domainname, which requires it, is the NIS domain.
+	// Empty names are inherited.
+	Hostname, Domainname string
 	// Sysctls are settings of the container's namespaces, in the form net/ipv4/ip_forward=1. As in sysctl.d(5), a
 	// leading "-" means that errors are ignored.
 	Sysctls []string
@@ -143,7 +144,9 @@ func decode(content string) (Spec, error) {
 
 // code encodes or decodes all fields.
 func (s *Spec) code(c *coder) {
-	for _, value := range []*string{&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox, &s.Hostname, &s.Memo, &s.Lease} {
+	for _, value := range []*string{
+		&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox, &s.Hostname, &s.Domainname, &s.Memo, &s.Lease,
+	} {
 		text(c, value)
 	}
 	for _, values := range []*[]string{&s.Arguments, &s.Environment, &s.Cgroups, &s.Enter, &s.Sysctls, &s.Directories} {

@@ -62,7 +62,7 @@ func (o *Options) setDomainname(spec *shim.Spec, hostname string) {
 	if o.domainname != "" {
 		spec.Enter = slices.DeleteFunc(spec.Enter, func(namespace string) bool { return filepath.Base(namespace) == "uts" })
 		spec.Namespaces |= syscall.CLONE_NEWUTS
-		spec.Hostname, spec.Sysctls = hostname, append(spec.Sysctls, "kernel/domainname="+o.domainname)
+		spec.Hostname, spec.Domainname = hostname, o.domainname
 	}
 }
 
