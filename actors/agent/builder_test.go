@@ -6,6 +6,7 @@ import (
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -61,11 +62,14 @@ func launched(d *datadriven.TestData) *int64 {
 }
 
 // runTask: task=T [executor=E for a custom one] [framework=F] [command=C] [agent=A] [launch=true|false] [launched=N]
-// [forbidden=REASON] [volatile] [unaware] [revocable]
+// [forbidden=REASON] [volatile] [unaware] [revocable] [confined, with an executor]
 func runTask(d *datadriven.TestData) *wire.RunTask {
 	info := testTask(d, arg(d, "task", ""))
 	if id := arg(d, "executor", ""); id != "" {
 		info.Executor = testExecutor(d, id)
+	}
+	if d.HasArg("confined") {
+		info.Executor.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
 	}
 	msg := &wire.RunTask{Framework: testFramework(d), Task: info, LaunchedNanos: launched(d)}
 	if l := arg(d, "launch", ""); l != "" {
@@ -113,5 +117,11 @@ func call(d *datadriven.TestData, kind executorv1.Call_Type) *executorv1.Call {
 		TaskId: taskID(arg(d, "task", "t1")), State: state.Enum(), Uuid: uuidNamed(arg(d, "uuid", "")),
 		Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(),
 	}}
+	if d.HasArg("bytes") {
+		c.Update.Status.Data = make([]byte, number(d, "bytes"))
+	}
+	if other := arg(d, "in_container", ""); other != "" {
+		c.Update.Status.ContainerStatus = &mesos.ContainerStatus{ContainerId: &mesos.ContainerID{Value: &other}}
+	}
 	return c
 }

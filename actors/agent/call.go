@@ -1,11 +1,16 @@
 package agent
 
 import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -59,6 +64,10 @@ func (a *Agent) handleExecutorCall(ctx actors.Context, msg *local.HandleExecutor
 		answer(statusForbidden, "Executor is not subscribed")
 		return
 	}
+	if secrets.IsConfined(e.info.GetLabels()) && hasLargeStatus(call) {
+		answer(statusBadRequest, "A status of a confined executor has at most 64 KB; send a larger result in a message")
+		return
+	}
 	if !subscribe {
 		answer(statusAccepted, "")
 		a.perform(ctx, e, call, actors.PID{})
@@ -71,6 +80,14 @@ func (a *Agent) handleExecutorCall(ctx actors.Context, msg *local.HandleExecutor
 	}
 	answer(statusOK, "")
 	a.perform(ctx, e, call, stream)
+}
+
+// maxConfinedStatus limits what a deployer's executor can make the master keep for a task.
+const maxConfinedStatus = 64 << 10
+
+func hasLargeStatus(call *executorv1.Call) bool {
+	isLarge := func(update *executorv1.Call_Update) bool { return proto.Size(update) > maxConfinedStatus }
+	return isLarge(call.GetUpdate()) || slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge)
 }
 
 // admitCall returns the executor that sent a call. If the status is not 200, it is the response, and the call is

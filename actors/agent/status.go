@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -47,6 +48,9 @@ func (a *Agent) executorUpdate(ctx actors.Context, e *executor, received *mesos.
 	status.Source = mesos.TaskStatus_SOURCE_EXECUTOR.Enum()
 	status.AgentId = a.info.GetId()
 	status.ExecutorId = e.info.GetExecutorId()
+	if secrets.IsConfined(e.info.GetLabels()) && e.builtIn() == "" { // Others rely on the container and the addresses in a status.
+		status.ContainerStatus = nil
+	}
 	if status.Timestamp == nil {
 		status.Timestamp = seconds(ctx)
 	}

@@ -1,6 +1,7 @@
 package framework
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -69,6 +70,9 @@ type Task struct {
 	Ports map[uint16]uint16
 	// HealthCheck sets the field Healthy in the task's updates. The zero value means no check.
 	HealthCheck HealthCheck
+	// Executor is the ID of a custom executor for the task. The command, the container and the ports are then those of the executor, which
+	// gets ExecutorResources in addition to the resources of its tasks. It can't have Volumes, and runs no HealthCheck.
+	Executor, ExecutorResources string
 }
 
 // HealthCheck is a check that the agent runs in the container every five seconds, with a timeout of 20 seconds. A failing check never
@@ -102,6 +106,9 @@ func (h HealthCheck) info() *mesos.HealthCheck {
 
 // Info returns the task in the fields of Mesos' API. It panics if the resources can't be parsed.
 func (t Task) Info() *mesos.TaskInfo {
+	if t.Executor != "" {
+		return t.withExecutor()
+	}
 	task := Command(t.ID, t.Command, t.Resources)
 	if t.Command == "" {
 		task.Command = &mesos.CommandInfo{Shell: new(false)}
@@ -131,6 +138,16 @@ func (t Task) Info() *mesos.TaskInfo {
 	}
 	task.HealthCheck = t.HealthCheck.info()
 	return task
+}
+
+func (t Task) withExecutor() *mesos.TaskInfo {
+	id, needs := t.Executor, MustParse(t.Resources).Protos()
+	t.Executor, t.Resources = "", cmp.Or(t.ExecutorResources, "cpus:0.01;mem:32")
+	own := t.Info()
+	return &mesos.TaskInfo{Name: own.Name, TaskId: own.TaskId, Labels: own.Labels, Resources: needs, Executor: &mesos.ExecutorInfo{
+		Type: mesos.ExecutorInfo_CUSTOM.Enum(), ExecutorId: &mesos.ExecutorID{Value: &id},
+		Command: own.Command, Container: own.Container, Discovery: own.Discovery, Resources: own.Resources,
+	}}
 }
 
 // publish adds a port of the host to a task's resources, and maps it to a port of the container. A task on the host's network needs no

@@ -6,9 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/admission"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -89,9 +89,7 @@ func (acc *acceptance) normalizedTask(info *mesos.TaskInfo) *mesos.TaskInfo {
 func (acc *acceptance) normalizedExecutor(e *mesos.ExecutorInfo) *mesos.ExecutorInfo {
 	e = copyExecutor(e)
 	e.Resources = normalized(e.Resources, acc.role)
-	if group := acc.framework.group(); group != "" {
-		e.Labels = secrets.Scope{Group: group}.AddTo(e.Labels)
-	}
+	e.Labels = admission.ExecutorLabels(e.Labels, acc.framework.info)
 	e.Container = acc.withNetworkGroup(e.Container, e.Labels)
 	return e
 }

@@ -120,7 +120,10 @@ func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
 	if g == nil || !g.isUser(who) {
 		return who, nil
 	}
-	if table, err := g.store.Load().table(r.Context()); err == nil {
+	store := g.store.Load()
+	if table, err := store.table(r.Context()); err == nil && who.taskSecret != "" {
+		return store.limitTask(r.Context(), who, g.Services), nil
+	} else if err == nil {
 		return g.limitBy(table, who), nil
 	}
 	decided, err := g.Leader.authenticate(r, standbyTimeout)

@@ -112,6 +112,10 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 				r = r.WithContext(With(r.Context(), who))
 			}
 		}
+		if err := checkTask(Of(r), rule, endpoint); err != nil {
+			respond(w, http.StatusForbidden, err.Error())
+			return
+		}
 		if Of(r).IsBalancer() {
 			protectFromBalancer(endpoint, next, w, r)
 			return
@@ -365,6 +369,7 @@ type Principal struct {
 	limits  *limits
 	// token is the digest of a token's secret. secretless is set for the login of a user without a credential.
 	token      []byte
+	taskSecret string // see TaskSecretPrefix
 	secretless bool
 	undecided  error
 	unverified bool

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -27,6 +28,7 @@ type Store struct {
 	memory *grantsMemory
 	// notedTokens contains the tokens whose use is being stored.
 	notedTokens sync.Map
+	tasks       atomic.Pointer[TaskVerifier]
 }
 
 // grantTable is an immutable copy of the stored entries.

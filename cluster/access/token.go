@@ -157,6 +157,9 @@ func (g *Grants) Authenticate(r *http.Request) (Principal, error) {
 		}
 		return who, err
 	}
+	if strings.HasPrefix(secret, TaskSecretPrefix) {
+		return store.authenticateTask(r.Context(), secret)
+	}
 	digest := sha256.Sum256([]byte(secret))
 	principal := table.tokens[digest]
 	token := table.grantees[principal].GetToken()

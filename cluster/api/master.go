@@ -159,6 +159,9 @@ func NewMaster(config MasterConfig) *Master {
 		m.view.Lost = func(agent *mesos.AgentInfo) { config.Messenger.Send(config.LossesPID, agent) }
 	}
 	m.connectParts()
+	if config.Grants != nil && config.Secrets != nil {
+		config.Grants.VerifyTasks(m.secrets.GroupOfScheduler)
+	}
 	m.prepare()
 	m.endpoints().addTo(m.routes, config.Access, m.view.Fresh)
 	return m

@@ -21,6 +21,9 @@ const (
 	ValuesPath = "/secret-values"
 )
 
+// SchedulerSecret is the Name in a TaskRequest for the credential of a task that is a scheduler. It isn't stored.
+const SchedulerSecret = ".scheduler"
+
 // TaskRequest is the body with which an agent asks ValuesPath for the value of a secret.
 type TaskRequest struct {
 	Name    string `json:"name"`

@@ -115,13 +115,18 @@ func (s *Store) WrappedKey(ctx context.Context) (*local.WrappedDataKey, error) {
 	})
 }
 
-// NodeKey returns the key for the nodes of a framework. It is derived from the data key, which is created if it is missing.
+// NodeKey returns the key for the nodes of a framework.
 func (s *Store) NodeKey(ctx context.Context, framework string) (nodekey.Key, error) {
-	return locked(ctx, s, func() (nodekey.Key, error) {
+	return s.Derive(ctx, "nodes of "+framework)
+}
+
+// Derive returns a key for a purpose that is the same in all terms. It creates the data key if that is missing.
+func (s *Store) Derive(ctx context.Context, purpose string) ([]byte, error) {
+	return locked(ctx, s, func() ([]byte, error) {
 		if err := s.provideKey(ctx); err != nil {
 			return nil, err
 		}
-		return derive(s.key[:], "troupe nodes of "+framework)[:], nil
+		return derive(s.key[:], "troupe "+purpose)[:], nil
 	})
 }
 

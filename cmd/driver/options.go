@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -33,7 +34,7 @@ type Options struct {
 	// for a framework of a group, whose tasks then run as the user of their image.
 	Info *mesos.FrameworkInfo
 	// Group is the group to which the framework and its tasks belong, such as /lab/vision; see framework.SetGroup. A deployer of
-	// only one group can leave it out.
+	// only one group can leave it out, and so can an app with the label TROUPE_FRAMEWORK.
 	Group string
 	// Master and Context are like the flags --master and --context of the commands. Both can be empty.
 	Master, Context string
@@ -125,8 +126,8 @@ func (o Options) info() (*mesos.FrameworkInfo, error) {
 		return nil, errors.New("Options.Info is required, with the name of the framework in Name")
 	}
 	info := proto.CloneOf(o.Info)
-	if o.Group != "" {
-		framework.SetGroup(info, o.Group)
+	if group := cmp.Or(o.Group, secrets.FrameworkGroup(info), os.Getenv("TROUPE_FRAMEWORK_GROUP")); group != secrets.FrameworkGroup(info) {
+		framework.SetGroup(info, group)
 	}
 	if info.GetUser() == "" && secrets.FrameworkGroup(info) != "" {
 		info.User = new("root")

@@ -156,7 +156,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err
 	}
-	recovery := &recoveryHook{Adapter: container.NewAdapter(containerizer)}
+	recovery := &recoveryHook{Adapter: frameworkHook{container.NewAdapter(containerizer), options.endpoint, options.Master, options.TLS}}
 	if config.ContainersPid, err = n.open("containers", recovery); err != nil {
 		return opened, nil, err
 	}

@@ -139,6 +139,7 @@ func (w schemaWriter) defineCompose() {
 	app["schedule"] = object{"description": "Makes the service a job with this schedule.", "examples": []string{"30 2 * * *"}}
 	app["domain"] = object{"type": []string{"string", "array"}, "items": object{"type": "string"}, "examples": []string{"shop.example.com"},
 		"description": "Domain, or list of domains, at which the service is served by HTTPS."}
+	app["framework"] = object{"type": "boolean", "description": "Gives the service what a scheduler needs to run a framework in its group."}
 	app["canaries"] = object{"type": "integer", "minimum": 1, "description": "Number of instances that get a new version first, and wait for their promotion."}
 	app["release"] = object{"anyOf": []any{object{"type": []string{"string", "array"}}, app["release"]}, "examples": []string{"shop migrate"},
 		"description": "Command that runs before each new version, such as a migration. A list needs no shell."}

@@ -17,6 +17,7 @@ const (
 	PullPolicyLabel       = "TROUPE_PULL_POLICY"
 	RestartLabel          = "TROUPE_RESTART"
 	PublishedPortsLabel   = "TROUPE_PUBLISHED_PORTS"
+	FrameworkLabel        = "TROUPE_FRAMEWORK"
 	ComposeLabel          = "TROUPE_COMPOSE"
 	StartAfterLabel       = "TROUPE_START_AFTER"
 	RetriesLabel          = "TROUPE_RETRIES"
@@ -57,6 +58,7 @@ func AppLabels() []AppLabel {
 		{PullPolicyLabel, byUserOrCompose, "is always, missing or never, and decides when a tag is resolved again"},
 		{RestartLabel, byUserOrCompose, "is always or on-failure; with on-failure, an instance that exits with 0 is not replaced"},
 		{PublishedPortsLabel, byUserOrCompose, "lists the service ports at which clients expect the app, with commas"},
+		{FrameworkLabel, byUserOrCompose, "is true if the app is a scheduler, whose instances get a credential to run frameworks in its group"},
 		{ComposeLabel, byUserOrCompose, "marks a service of a Compose file, and contains the version of the rules for it"},
 		{resources.RulesLabel, byUserOrCompose, "is mesos, docker or docker-padded, and selects the rules for limits of CPUs and memory"},
 		{local.CheckRetriesLabel, byUserOrCompose, "is the number of failures in a row after which the agent's health check makes an instance unhealthy"},

@@ -31,7 +31,8 @@ type Fields map[protoreflect.FullName]string
 
 // taskFields are the fields of confined tasks. No value of them, after the checks below, gives access to the host.
 var taskFields = Fields{
-	"mesos.v1.TaskInfo":                 "name taskId agentId resources command container healthCheck check killPolicy data labels discovery maxCompletionTime limits",
+	"mesos.v1.TaskInfo":                 "name taskId agentId resources command executor container healthCheck check killPolicy data labels discovery maxCompletionTime limits",
+	"mesos.v1.ExecutorInfo":             "type executorId frameworkId name command container resources labels discovery data shutdownGracePeriod",
 	"mesos.v1.CommandInfo":              "environment shell value arguments user",
 	"mesos.v1.ContainerInfo":            "type volumes hostname docker mesos networkInfos ttyInfo",
 	"mesos.v1.ContainerInfo.DockerInfo": "image network portMappings parameters forcePullImage",
@@ -89,7 +90,7 @@ var restrictions = [][2]string{{"cap-drop", "MKNOD"}, {"cap-drop", "NET_RAW"}, {
 
 // Confine restricts the container of a task, and marks the task. The label makes the agent check its isolators.
 func Confine(task *mesos.TaskInfo) {
-	if docker := task.GetContainer().GetDocker(); docker != nil {
+	if docker := containerOf(task).GetDocker(); docker != nil {
 		for _, parameter := range restrictions {
 			docker.Parameters = append(docker.Parameters, &mesos.Parameter{Key: &parameter[0], Value: &parameter[1]})
 		}
@@ -99,7 +100,14 @@ func Confine(task *mesos.TaskInfo) {
 
 func (c *checker) checkConfinement() {
 	taskFields.Check(c.Task, c.report)
-	container := containerOf(c.Task)
+	if c.Task.Executor != nil {
+		c.checkExecutor(c.Task.Executor)
+	} else {
+		c.checkContainer(c.Task.Container)
+	}
+}
+
+func (c *checker) checkContainer(container *mesos.ContainerInfo) {
 	if container.GetType() != mesos.ContainerInfo_DOCKER || container.GetDocker() == nil {
 		c.report("/container", errors.New("a confined task needs an image in a container of type DOCKER"))
 		return

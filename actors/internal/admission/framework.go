@@ -115,8 +115,8 @@ func IsDenied(who rights.Set, action rights.Action, object string) bool {
 	})
 }
 
-// confinementLevel is the level of the first agents that enforce confinement.
-const confinementLevel = 2
+// The levels of the first agents that enforce confinement, and that limit an executor to their executor API.
+const confinementLevel, executorLevel = 2, 7
 
 // Complete returns a copy of a task with the labels of its framework's group, as Marathon sets them for an app. The task of a
 // confined framework is also restricted, and gets the group as a suffix of its name, so that it can't pose as an app.
@@ -147,7 +147,11 @@ func Complete(task *mesos.TaskInfo, framework *mesos.FrameworkInfo) (*mesos.Task
 			task.Name = new(task.GetName() + "." + path.Base(group))
 		}
 		Confine(task)
-		version.Require(task, confinementLevel)
+		if task.Executor != nil {
+			version.Require(task, executorLevel)
+		} else {
+			version.Require(task, confinementLevel)
+		}
 	}
 	return task, nil
 }
@@ -173,7 +177,7 @@ func scopeOf(task *mesos.TaskInfo, group string) secrets.Scope {
 // checkSubmitted refuses what only Marathon and Chronos may put into a task, because other components trust it.
 func checkSubmitted(task *mesos.TaskInfo, confined bool) error {
 	labels := task.GetLabels().GetLabels()
-	for _, network := range task.GetContainer().GetNetworkInfos() {
+	for _, network := range containerOf(task).GetNetworkInfos() {
 		if err := routing.CheckGroups(network.Groups); err != nil && network.GetName() == routing.Name {
 			return err
 		}

@@ -72,13 +72,18 @@ func (s *Server) sendNodeKey(w http.ResponseWriter, r *http.Request, request sec
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	_, _ = w.Write(key) // The client may have disconnected.
-	return nil
+	return sendBytes(w, key)
 }
 
 func (s *Server) isInGroupOf(task *mesos.Task, framework *mesos.FrameworkInfo) bool {
+	return s.groupOf(task) != "/" && s.groupOf(task) == secrets.FrameworkGroup(framework)
+}
+
+// groupOf returns the group in the labels of a task; / if there is none, or if its framework could have chosen any.
+func (s *Server) groupOf(task *mesos.Task) string {
 	launcher := s.View.FrameworkInfo(task.FrameworkId.GetValue())
-	trustsLabels := len(s.ServicePrincipals) == 0 || secrets.AreProvidedTo(launcher, s.ServicePrincipals)
-	return trustsLabels && secrets.GroupOf(task.Labels) == secrets.FrameworkGroup(framework)
+	if s.Access.IsClosed() && !secrets.AreProvidedTo(launcher, s.ServicePrincipals) {
+		return "/"
+	}
+	return secrets.GroupOf(task.Labels)
 }

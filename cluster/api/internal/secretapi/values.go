@@ -75,6 +75,9 @@ func (s *Server) ServeValue(w http.ResponseWriter, r *http.Request) error {
 	if task == nil {
 		return handler.Forbid(errors.New("the masters provide secrets only to active tasks"))
 	}
+	if request.Name == secretstore.SchedulerSecret {
+		return s.sendSchedulerSecret(w, r, task)
+	}
 	if request.NodesOf != "" {
 		return s.sendNodeKey(w, r, request, task)
 	}
@@ -117,6 +120,10 @@ func sendValue(w http.ResponseWriter, r *http.Request, value []byte) error {
 	if !handler.IsConfidential(r) {
 		return handler.Forbid(errors.New("the masters send secrets to other hosts only over TLS; see docs/operations/security.md"))
 	}
+	return sendBytes(w, value)
+}
+
+func sendBytes(w http.ResponseWriter, value []byte) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	_, _ = w.Write(value) // The client may have disconnected.

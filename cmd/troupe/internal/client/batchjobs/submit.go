@@ -57,6 +57,7 @@ func Below(directory, name string) string {
 // TaskVariables are the beginnings of the names of variables that describe one task. Other tasks must not inherit them.
 var TaskVariables = []string{
 	"MESOS_AGENT_ENDPOINT", "MESOS_ALLOCATION_ROLE", "MESOS_CONTAINER_", "MESOS_DIRECTORY", "MESOS_EXECUTOR_", "MESOS_FRAMEWORK_ID", "MESOS_SANDBOX",
+	"TROUPE_NODE_ISSUER",
 	"MESOS_SLAVE_", "MESOS_TASK_ID", "TROUPE_BATCH_", "CUDA_VISIBLE_DEVICES",
 }
 

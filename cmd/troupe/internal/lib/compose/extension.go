@@ -44,7 +44,8 @@ func (s *composeService) setExtension() {
 	s.expandShortForms()
 }
 
-// expandShortForms converts the short forms to fields of the app. They are domain, canaries, and release with a text or a list.
+// expandShortForms converts the short forms to fields of the app. They are domain, canaries, framework, and release with a
+// text or a list.
 func (s *composeService) expandShortForms() {
 	switch command := s.app["release"].(type) {
 	case string:
@@ -72,6 +73,12 @@ func (s *composeService) expandShortForms() {
 		}
 		s.app["upgradeStrategy"] = with(s.app["upgradeStrategy"], "canary", object{"instances": given})
 	}
+	if given := s.app["framework"]; given == true {
+		s.app["labels"] = with(s.app["labels"], marathon.FrameworkLabel, "true")
+	} else if given != nil && given != false {
+		s.invalid("x-troupe.framework", "expected true or false")
+	}
+	delete(s.app, "framework")
 	delete(s.app, "domain")
 	delete(s.app, "canaries")
 }
