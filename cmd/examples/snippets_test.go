@@ -14,6 +14,7 @@ func TestGoInDocs(t *testing.T) {
 		"docs/frameworks/frameworks.md":       {"cmd/examples/greeter/main.go", "cmd/examples/mapreduce/scheduler.go"},
 		"docs/frameworks/group-frameworks.md": {"cmd/examples/gang/main.go", "cmd/examples/members/main.go"},
 		"docs/frameworks/executors.md":        {"cmd/examples/job.go"},
+		"docs/frameworks/nodes.md":            {"cmd/examples/parameters/server.go"},
 		"docs/frameworks/extending.md":        {"cmd/examples/extended/main.go"},
 		"docs/frameworks/simulation.md":       {"actors/simulation/cluster/example_test.go"},
 		"docs/frameworks/programs.md": {
