@@ -174,7 +174,7 @@ type Revision struct {
 	// It comes from exactly the files that the user has named. Absent for the command of 0.4.0, which also read override files.
 	ExactFiles *bool `protobuf:"varint,15,opt,name=exact_files,json=exactFiles" json:"exact_files,omitempty"`
 	// No request has made it. It records what ran before the next revision, and its key is the newest version of its apps.
-	Recorded      bool `protobuf:"varint,16,opt,name=recorded" json:"recorded,omitempty"`
+	Recorded      *bool `protobuf:"varint,16,opt,name=recorded" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -315,8 +315,8 @@ func (x *Revision) GetExactFiles() bool {
 }
 
 func (x *Revision) GetRecorded() bool {
-	if x != nil {
-		return x.Recorded
+	if x != nil && x.Recorded != nil {
+		return *x.Recorded
 	}
 	return false
 }
@@ -798,7 +798,7 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\rProjectRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x127\n" +
-	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\xe2\x04\n" +
+	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\xe9\x04\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x125\n" +
@@ -817,8 +817,8 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\x10awaited_removals\x18\r \x03(\tR\x0fawaitedRemovals\x12\x18\n" +
 	"\askipped\x18\x0e \x03(\tR\askipped\x12&\n" +
 	"\vexact_files\x18\x0f \x01(\bB\x05\xaa\x01\x02\b\x01R\n" +
-	"exactFiles\x12\x1a\n" +
-	"\brecorded\x18\x10 \x01(\bR\brecorded\"X\n" +
+	"exactFiles\x12!\n" +
+	"\brecorded\x18\x10 \x01(\bB\x05\xaa\x01\x02\b\x01R\brecorded\"X\n" +
 	"\x05State\x12\r\n" +
 	"\tDEPLOYING\x10\x00\x12\n" +
 	"\n" +

@@ -279,7 +279,7 @@ func TestRevisionRecordsWhatRan(t *testing.T) {
 	s.expect(s.rollBackProject("", false), "", "web=4")
 	var recorded []uint32
 	for _, r := range s.revisions(&pb.FindRevisions{}).Revisions {
-		if r.Recorded {
+		if r.GetRecorded() {
 			recorded = append(recorded, r.Number)
 		}
 	}

@@ -168,6 +168,10 @@ func (g *Gateway) revisions(w http.ResponseWriter, r *http.Request, path []strin
 		call.Rollback = new(uint32(number))
 	}
 	if found, ok := gateway.Ask[*pb.RevisionsFound](g.API, w, r, call); ok {
-		web.Value(w, http.StatusOK, gateway.ObjectOf(found))
+		shown := gateway.ObjectOf(found)
+		if !flag(r, "steps", false) {
+			delete(shown, "takesSteps")
+		}
+		web.Value(w, http.StatusOK, shown)
 	}
 }

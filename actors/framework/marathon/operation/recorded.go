@@ -15,7 +15,7 @@ func (p Project) Unrecorded(request *pb.StartOperation, c Cluster) []*pb.Revisio
 		return nil
 	}
 	asked, current := request.Revision, p.newest(isCommitted)
-	r := &pb.Revision{Number: p.Last().GetNumber() + 1, State: pb.Revision_COMMITTED, Recorded: true}
+	r := &pb.Revision{Number: p.Last().GetNumber() + 1, State: pb.Revision_COMMITTED, Recorded: new(true)}
 	ids := slices.Concat(asked.Apps, request.Remove)
 	if r.Jobs = distinct(slices.Concat(asked.Jobs, asked.ChangedJobs)); current != nil {
 		r.Jobs, r.ExactFiles = current.Jobs, current.ExactFiles

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // This file finds the updates that a user wants to undo: those of an app, or of a deployment in progress. projectrollback.go has those of
@@ -32,6 +35,9 @@ func (o *operation) planRestore() (refused *pb.Refused) {
 		o.noteHeldPorts(targets)
 	}
 	for _, t := range targets {
+		if r.isCanceled {
+			o.cancelConfinement(t)
+		}
 		if t.Goal == pb.Target_STOPPED { // In the same deployment, it would wait for its dependencies, which may need its port.
 			o.add(&pb.Part{Targets: []*pb.Target{t}})
 		} else {
@@ -39,6 +45,16 @@ func (o *operation) planRestore() (refused *pb.Refused) {
 		}
 	}
 	return refuseOnlySecrets(targets, o.cluster)
+}
+
+// cancelConfinement lets an admin of / also cancel the confinement that a deployment has added. Other rollbacks keep an app confined.
+func (o *operation) cancelConfinement(t *pb.Target) {
+	earlier := proto.CloneOf(restoredDefinition(t, o.cluster))
+	isAdded := earlier != nil && !earlier.GetConfined() && o.cluster.Definition(t.Id).GetConfined()
+	if isAdded && rights.Set(o.Request.Caller.GetRights()).Level("/") >= rights.Admin {
+		earlier.Confined = new(false)
+		t.Change = &pb.AppChange{App: earlier, Kind: pb.AppChange_RESTORE}
+	}
 }
 
 // undoDeployment makes a rollback cancel a deployment, and the uncommitted revision to which it belongs.

@@ -36,7 +36,7 @@ func TagStep(image imageapi.Pushed, when pb.OperationStep_When, apps ...string) 
 
 // TakesSteps reports whether operations in a group can have steps. They can't without Troupe's Marathon, or during an upgrade.
 func (p Marathon) TakesSteps(ctx context.Context, group string) bool {
-	found, _ := ReadRevisions(ctx, p.API, group, "") // The change itself reports errors.
+	found, _ := ReadRevisions(ctx, p.API, group, "?steps=true") // The change itself reports errors.
 	return found.TakesSteps
 }
 

@@ -79,7 +79,7 @@ func listRevisions(ctx context.Context, p apps.Marathon, log io.Writer, group st
 
 func showRevision(r *pb.Revision) shownRevision {
 	shown := shownRevision{Revision: r.Number, Time: r.StartedAt, Result: revisionResults[r.State], Author: r.Author, Changes: []string{}, Images: map[string][]string{}}
-	if r.Recorded {
+	if r.GetRecorded() {
 		shown.Changes = append(shown.Changes, "found running")
 	} else if len(r.Skipped) > 0 {
 		shown.Changes = append(shown.Changes, fmt.Sprint("partial rollback to ", r.Restores))
@@ -120,7 +120,7 @@ func printRevisions(out io.Writer, all []shownRevision) error {
 func changedSince(ctx context.Context, p apps.Marathon, group string, r *pb.Revision) ([]string, error) {
 	stored, err := listSecrets(ctx, p)
 	names := prefixed("secret ", laterSecrets(stored, group, r))
-	if len(r.Jobs) == 0 || r.Recorded {
+	if len(r.Jobs) == 0 || r.GetRecorded() {
 		return names, err
 	}
 	found, other := jobs.Of(p.Cluster).Revision(ctx, group, r.Key)
@@ -232,7 +232,7 @@ func (plan *projectRollback) prepareJobs(ctx context.Context, chronos jobs.Chron
 			plan.laterJobs = append(plan.laterJobs, job.Name)
 		}
 	}
-	part := jobs.Revision{Force: force, Recorded: plan.Revision.Recorded}
+	part := jobs.Revision{Force: force, Recorded: plan.Revision.GetRecorded()}
 	if len(plan.Revision.Jobs) > 0 {
 		part.Restores = plan.Revision.Key
 	}
