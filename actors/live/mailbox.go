@@ -24,13 +24,14 @@ const throughput = 300
 // The order of the fields separates those used by senders from those used by the running goroutine. If they shared a
 // cache line, each message would slow down both.
 type mailbox struct {
-	mu      sync.Mutex
-	running bool
-	started bool
-	held    bool // until the former actor with this name has ended
-	waits   waits
-	inbox   inbox
-	user    queue // its first fields are used by senders
+	mu        sync.Mutex
+	running   bool
+	started   bool
+	held      bool      // until the former actor with this name has ended
+	diversion Diversion // never changed after the spawn
+	waits     waits
+	inbox     inbox
+	user      queue // its first fields are used by senders
 
 	shell      *shell
 	invoker    actor.MessageInvoker
@@ -63,6 +64,9 @@ func (m *mailbox) PostUserMessage(message any) { m.post(nil, message) }
 
 // post accepts a message from an actor or adapter of this node or, without a sender, from protoactor.
 func (m *mailbox) post(from *reference, message any) {
+	if m.diversion != nil && m.diverts(from, message) {
+		return
+	}
 	m.mu.Lock()
 	if len(m.user.incoming) == 0 {
 		m.waits.arrived = time.Since(m.shell.node.start)

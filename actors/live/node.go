@@ -56,6 +56,7 @@ type Node struct {
 	roots     []*shell // actors without a parent, in spawn order
 	adapters  map[*adapter]struct{}
 	restarts  map[actors.Kind]Restart
+	diversion Diversion
 	messenger actors.Messenger
 	asked     atomic.Uint64 // number of questions
 }
@@ -248,6 +249,9 @@ func (n *Node) enter(s *shell) error {
 	name, id := s.self.pid.Name, s.self.proto.Id
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if s.parent == nil {
+		s.mailbox.diversion = n.diversion
+	}
 	former := n.shells[name]
 	if former != nil && s.parent != nil && former.parent == s.parent && former.dismissed.Load() {
 		former.successor, s.mailbox.held = s, true

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -18,7 +20,6 @@ type Status struct {
 	Parent   actors.PID // zero for actors that the node has spawned
 	Kind     actors.Kind
 	Policy   actors.Policy
-	Adapter  bool
 	Restarts uint32
 	Mailbox  MailboxStats
 	// Handled counts the messages of all lives, including the one that the actor is handling.
@@ -33,7 +34,7 @@ func (n *Node) Actors() []Status {
 	all := make([]Status, len(shells))
 	for i, s := range shells {
 		all[i] = Status{
-			PID: s.self.pid, Kind: s.kind, Policy: s.spec.OnPanic, Adapter: s.spec.Adapter != nil,
+			PID: s.self.pid, Kind: s.kind, Policy: s.spec.OnPanic,
 			Restarts: s.observed.restarts.Load(), Mailbox: s.mailbox.stats(), Handled: s.observed.handled.Load(),
 		}
 		if s.parent != nil {
@@ -55,6 +56,39 @@ func (n *Node) SetTap(tap Tap) {
 		return
 	}
 	n.tap.Store(&tap)
+}
+
+// Diversion selects messages that don't enter the mailbox of their receiver. It returns nil for all others. Both functions run on the
+// goroutine of the sender, so they must be fast. reply can be called at any time, and sends from the PID of the receiver.
+type Diversion func(msg actors.Message) (handle func(reply func(actors.Message)))
+
+// Divert sets the diversion for the actors that the node spawns afterwards, without their children.
+func (n *Node) Divert(diversion Diversion) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.diversion = diversion
+}
+
+// diverts applies the diversion to the arguments of post.
+func (m *mailbox) diverts(from *reference, message any) bool {
+	msg, ok := actor.UnwrapEnvelopeMessage(message).(actors.Message) // Unlike open, it allocates nothing.
+	if mail, isLocal := message.(*envelope); isLocal {
+		msg, ok = mail.msg, true
+	}
+	if !ok {
+		return false
+	}
+	handle := m.diversion(msg)
+	if handle == nil {
+		return false
+	}
+	if from == nil {
+		from, _, _ = open(message)
+	}
+	if from != nil {
+		handle(func(reply actors.Message) { m.shell.node.deliver(m.shell.self, from, reply) })
+	}
+	return true
 }
 
 // observed is the part of a shell that Actors and taps need.

@@ -143,6 +143,9 @@ func (m *Master) call(ctx actors.Context, from caller, call *schedulerv1.Call) a
 		m.subscribe(ctx, from, call.GetSubscribe())
 		return answeredLater
 	}
+	if call.GetType() == schedulerv1.Call_MESSAGE && takeObservation(ctx, call.GetMessage().GetData()) {
+		return accepted // The end of a recording follows the framework's TEARDOWN.
+	}
 	f := m.frameworks.Get(call.GetFrameworkId().GetValue())
 	if a := authenticate(f, from); a != accepted {
 		return a

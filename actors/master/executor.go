@@ -133,6 +133,9 @@ func (m *Master) frameworkMessage(ctx actors.Context, f *framework, call *schedu
 }
 
 func (m *Master) executorMessage(ctx actors.Context, msg *wire.ExecutorMessage) {
+	if takeObservation(ctx, msg.Data) {
+		return
+	}
 	ctx.Count("master/messages_executor_to_framework", 1)
 	a := m.agentAt(ctx, msg.GetAgentId().GetValue())
 	f := m.frameworks.Get(msg.GetFrameworkId().GetValue())

@@ -10,6 +10,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/observation"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -216,6 +217,8 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.updateOperationStatus(ctx, msg)
 	case *wire.ExecutorExited:
 		m.executorExited(ctx, msg)
+	case *observation.Request:
+		m.relayObservation(ctx, msg)
 	case *wire.ExecutorMessage:
 		m.executorMessage(ctx, msg)
 	case *wire.UpdateVolumes:

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/observation"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -87,6 +88,9 @@ func (m *Master) endpoints() endpoints {
 			m.explain.ServeExplanations},
 		{"/trouble", access.Within(rights.ViewFramework, rights.ViewTask, rights.ViewRole, rights.GetMaintenanceStatus).In(access.ReadOnly).ByGroup(),
 			"Problems in the cluster, most severe first, with their start time, affected objects and the command for the next step.", m.explain.ServeTroubles},
+		{observation.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
+			"The actors of a framework's scheduler and executors: framework_id=ID. POST /framework-actors/recording records one of these " +
+				"processes: also duration and size, and for an executor agent_id and executor_id.", m.programs.ServeHTTP},
 		{"/network/state", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The range and the hosts of the network troupe. table=true adds its members and services.", m.networkState},
 		{"/network/explain", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),

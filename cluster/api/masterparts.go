@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/internal/actorapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/explainapi"
@@ -32,6 +33,7 @@ type parts struct {
 	alerts    *alertapi.Server
 	instances *instances.Server
 	terminals *terminal.Server
+	programs  *actorapi.Server
 	logins    *login.Server
 	tagSteps  tagSteps
 }
@@ -73,6 +75,7 @@ func (m *Master) connectParts() {
 		Published: m.published,
 	}
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
+	m.programs = &actorapi.Server{View: m.view, Messenger: c.Messenger, Actor: c.Actor}
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/observation"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -34,6 +35,8 @@ func (m *Master) permissions() []permission {
 	changesAlerts := m.authenticated(inAnyGroup(rights.Admin, "only admins of a group can change its notifications"))
 	usesSnapshots := m.authenticated(inAnyGroup(rights.Deployer,
 		"snapshots require at least the level deployer for the group of their volume; setup, check and prune require admin for /"))
+	observes := m.authenticated(inAnyGroup(rights.Deployer,
+		"the actors of a framework require the level admin for /, or deployer for the group of a confined one"))
 	return []permission{
 		{"GET", secretstore.Path, filtered},
 		{"GET PUT POST DELETE", secretstore.Path + "/", m.authenticated(m.secrets.MayUse)},
@@ -60,6 +63,8 @@ func (m *Master) permissions() []permission {
 		{"GET", "/network/state", filtered},
 		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
 		{"GET", routing.AppPortsPath, filtered},
+		{"GET", observation.Path, observes},
+		{"POST", observation.Path + "/", observes},
 	}
 }
 

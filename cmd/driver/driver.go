@@ -17,7 +17,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
@@ -26,6 +29,9 @@ import (
 	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/trace"
 	"github.com/troupe-project/troupe/cluster/api/requests"
+	"github.com/troupe-project/troupe/cmd/internal/observer"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/observation"
 )
 
 // frameworkName is the name of the framework's actor.
@@ -84,6 +90,15 @@ func RunProgram(ctx context.Context, options Options, program sdk.Program) (mess
 		return "", err
 	}
 	defer link.close()
+	if !options.standalone && options.Info != nil {
+		options.Info = observable(options.Info)
+		finishObserver := observer.New(runtime, trace.Options{Node: address, Log: options.Log}).ServeMaster()
+		defer func() {
+			if finishObserver() {
+				link.settle(runtime)
+			}
+		}()
+	}
 	if err := port.serve(runtime, link.prove); err != nil {
 		return "", err
 	}
@@ -120,6 +135,17 @@ func RunProgram(ctx context.Context, options Options, program sdk.Program) (mess
 	case <-ctx.Done():
 		return "", fmt.Errorf("framework %s: %w", options.Info.GetName(), context.Cause(ctx))
 	}
+}
+
+// observable returns the description of a scheduler that responds to the requests of `troupe actors`.
+func observable(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
+	info = proto.CloneOf(info)
+	label := &mesos.Label{Key: new(observation.Label), Value: new("true")}
+	info.Labels = &mesos.Labels{Labels: append(info.GetLabels().GetLabels(), label)}
+	if host, err := os.Hostname(); err == nil && info.Hostname == nil {
+		info.Hostname = &host
+	}
+	return info
 }
 
 func stop(runtime *live.Node) {

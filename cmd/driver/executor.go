@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/trace"
 	"github.com/troupe-project/troupe/cluster/client"
+	"github.com/troupe-project/troupe/cmd/internal/observer"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/units"
@@ -92,6 +93,12 @@ func RunProgramExecutor(ctx context.Context, options ExecutorOptions, program sd
 		return err
 	}
 	config.AgentPid = toAgent.Self().Text()
+	finishObserver := observer.New(runtime, trace.Options{Node: address, Log: log}).ServeMaster()
+	defer func() {
+		if finishObserver() {
+			drain(runtime, toAgent.Self())
+		}
+	}()
 	if options.Work != nil {
 		working := newWorking(options.Work)
 		defer working.close()
@@ -118,6 +125,13 @@ func RunProgramExecutor(ctx context.Context, options ExecutorOptions, program sd
 	case <-ctx.Done():
 		return fmt.Errorf("executor %s: %w", config.GetExecutorId().GetValue(), context.Cause(ctx))
 	}
+}
+
+// drain stops an adapter after its waiting messages.
+func drain(runtime *live.Node, adapter actors.PID) {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	_, _ = runtime.Messenger().Ask(ctx, adapter, &local.PoisonPill{}) // It fails when the adapter has ended.
 }
 
 // executorEnvironment reads the variables set by the agent, as documented in docs/frameworks/executors.md.

@@ -41,7 +41,7 @@ func TestObserveActors(t *testing.T) {
 			user, args, want string
 			status           int
 		}{
-			{"ops", "nowhere -o " + file, "agent nowhere not found", 3},
+			{"ops", "nowhere -o " + file, "no host or framework is named nowhere", 3},
 			{"guest", "master -o " + file, "admin", 5},
 			{"ops", "master --for=2hrs -o " + file, "at most 1hrs", 1},
 			{"ops", "master -o " + c.files, "file exists", 1},

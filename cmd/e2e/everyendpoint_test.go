@@ -112,6 +112,7 @@ var masterRequests = []endpointRequest{
 	{"PUT", "/master/secrets-key", "no key", http.StatusBadRequest, ""},
 	{"POST", "/master/secret-values", "{}", http.StatusServiceUnavailable, ""},
 	{"POST", "/master/drain", `{"agent_id": {"value": "none"}}`, http.StatusBadRequest, ""},
+	{"GET", "/master/framework-actors", "", http.StatusBadRequest, ""},
 	{"POST", "/master/kill-task", "frameworkId=none&taskId=none", http.StatusBadRequest, ""},
 }
 

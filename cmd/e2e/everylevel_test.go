@@ -43,7 +43,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
 		{everybody, everybody}:           "/session /login-code /rights",
 		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /host-records /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /host-usage /services /terminal /network/state /network/explain /network/ports /quota /weights",
-		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /instances /node-proof",
+		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /framework-actors /instances /node-proof",
 		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
 		{groupViewers, groupDeployers}:   "/secrets /snapshots /v2 /images /prune-images",
 		{groupViewers, rootAdmins}:       "/secrets-key",

@@ -1,11 +1,12 @@
 // The list of frameworks, and the page of a framework.
 
 import {teardown} from './actions.js';
+import {actorTrees} from './actors.js';
 import {cluster, usage} from './cluster.js';
 import {h} from './dom.js';
 import {ago, amounts, number} from './format.js';
 import {badge, button, facts, heading, link, missing, resourceColumns, to} from './parts.js';
-import {mayEnd} from './rights.js';
+import {mayEnd, mayIn} from './rights.js';
 import {table} from './table.js';
 import {taskTables} from './tasks.js';
 import {why} from './why.js';
@@ -55,26 +56,37 @@ export const frameworkList = {
 /** @param {string} id @returns {Page} */
 export function oneFramework(id) {
   const reasons = why('framework', id);
-  return {title: 'Framework', read: reasons.read, show: (changed) => showFramework(id, reasons.show(), changed)};
+  const actors = actorTrees(id);
+  const mayObserve = () => {
+    const {completed, framework_info: info} = cluster.frameworks.get(id) ?? {completed: true};
+    return !completed && (mayIn('admin', '/') || labelOf(info, 'troupe.confined') && mayIn('deployer', labelOf(info, 'troupe.group')));
+  };
+  return {
+    title: 'Framework',
+    read: (changed) => Promise.all([reasons.read().then(changed), mayObserve() && actors.read()]),
+    show: (changed) => showFramework(id, reasons.show(), mayObserve() && actors.show(changed), changed),
+  };
 }
 
-/** @param {string} id @param {any} reasons @param {() => void} changed */
-function showFramework(id, reasons, changed) {
+/** @param {any} info @param {string} key */
+const labelOf = (info, key) => info.labels?.labels?.find((/** @type {{key: string}} */ one) => one.key === key)?.value;
+
+/** @param {string} id @param {any} reasons @param {any} actors @param {() => void} changed */
+function showFramework(id, reasons, actors, changed) {
   const framework = cluster.frameworks.get(id);
   if (!framework) return missing('framework', id, 'The master only keeps the most recent frameworks.');
   const info = framework.framework_info;
   const page = ownPage(info);
-  /** @param {string} key */
-  const label = (key) => info.labels?.labels?.find((/** @type {{key: string}} */ one) => one.key === key)?.value;
   return [
     heading(['Framework ', info.name], frameworkState(framework),
       page && h('a', {class: 'button', href: page, rel: 'noopener noreferrer'}, 'Web UI'),
-      !framework.completed && mayEnd(label('troupe.group') ?? '/', label('troupe.confined') === 'true') && button('Tear down…', () => teardown(id, info.name), true)),
+      !framework.completed && mayEnd(labelOf(info, 'troupe.group') ?? '/', labelOf(info, 'troupe.confined') === 'true') && button('Tear down…', () => teardown(id, info.name), true)),
     reasons,
     facts([
       ['Roles', rolesOf(info)], ['User', info.user], ['Principal', info.principal], ['Host', info.hostname],
       ['Registered', when(framework.registered_time)], ['Unregistered', when(framework.unregistered_time)], ['ID', h('code', null, id)],
     ]),
+    actors,
     ...taskTables((task) => task.framework === id, changed),
   ];
 }

@@ -1,14 +1,16 @@
-// Package observer is the HTTP API that shows and records the actors of a running daemon:
+// Package observer is the HTTP API that shows and records the actors of a running daemon, scheduler or executor:
 //
-//	GET  /actors                                       a Tree
+//	GET  /actors?limit=100                             a Tree; the limit is optional
 //	POST /actors/recording?duration=30secs&size=256MB  one Event per line
 //
 // The API of each daemon authorizes these requests, and passes them to its Observer. Neither request waits for an actor.
 package observer
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -41,7 +43,8 @@ func (o *Observer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch path := strings.TrimRight(r.URL.Path, "/"); {
 	case strings.HasSuffix(path, TreePath):
 		if web.Allow(w, r, http.MethodGet) {
-			web.Value(w, http.StatusOK, o.tree())
+			limit, _ := strconv.Atoi(r.URL.Query().Get("limit"))
+			web.Value(w, http.StatusOK, o.tree(limit))
 		}
 	case strings.HasSuffix(path, RecordingPath):
 		if web.Allow(w, r, http.MethodPost) {
@@ -55,6 +58,8 @@ func (o *Observer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Tree contains the actors of a daemon, sorted by name.
 type Tree struct {
 	Actors []Actor `json:"actors"`
+	// Omitted counts the actors beyond the limit. The roots and the actors with the longest mailboxes and most restarts remain.
+	Omitted int `json:"omitted,omitempty"`
 }
 
 // Actor is a live.Status for clients.
@@ -72,16 +77,28 @@ type Actor struct {
 
 var policies = map[actors.Policy]string{actors.Restart: "restart", actors.RestartWithBackoff: "backoff", actors.StopActor: "stop", actors.EndProcess: "exit"}
 
-func (o *Observer) tree() Tree {
+func (o *Observer) tree(limit int) Tree {
+	statuses, omitted := o.node.Actors(), 0
+	if limit > 0 && len(statuses) > limit {
+		slices.SortFunc(statuses, byImportance)
+		statuses, omitted = statuses[:limit], len(statuses)-limit
+	}
 	all := []Actor{}
-	for _, s := range o.node.Actors() {
+	for _, s := range statuses {
 		all = append(all, Actor{
 			Name: s.PID.Name, PID: s.PID.Text(), Parent: s.Parent.Name, Kind: string(s.Kind), Policy: policies[s.Policy],
 			Restarts: s.Restarts, Mailbox: s.Mailbox.Queued, WaitSeconds: s.Mailbox.LongestWait.Seconds(), Handled: s.Handled,
 		})
 	}
 	slices.SortFunc(all, func(a, b Actor) int { return strings.Compare(a.Name, b.Name) })
-	return Tree{all}
+	return Tree{all, omitted}
+}
+
+func byImportance(a, b live.Status) int {
+	if a.Parent.IsZero() != b.Parent.IsZero() {
+		return strings.Compare(a.Parent.Name, b.Parent.Name)
+	}
+	return cmp.Or(cmp.Compare(b.Mailbox.Queued, a.Mailbox.Queued), cmp.Compare(b.Restarts, a.Restarts), strings.Compare(a.PID.Name, b.PID.Name))
 }
 
 // Names returns the names of the actors, in any order.

@@ -49,7 +49,7 @@ const (
 
 var (
 	errFull        = errors.New("the recording has reached its size limit")
-	errInterrupted = errors.New("the daemon has stopped or resigned, or the client has disconnected or lost its permission")
+	errInterrupted = errors.New("the process has stopped or resigned, or the client has disconnected or lost its permission")
 )
 
 func parseLimits(query url.Values) (time.Duration, units.Bytes, error) {
@@ -71,7 +71,7 @@ func (o *Observer) serveRecording(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !o.recording.CompareAndSwap(false, true) {
-		web.Refuse(http.StatusConflict, "another recording of this daemon is running; wait for its end, or stop its command").Send(w)
+		web.Refuse(http.StatusConflict, "another recording of this process is running; wait for its end, or stop its command").Send(w)
 		return
 	}
 	web.Long(w, r)
@@ -118,7 +118,7 @@ func (o *Observer) record(ctx context.Context, duration time.Duration, out *resp
 		case <-progress.failed:
 			return nil // Close has the reason.
 		case <-limited.Done():
-			if ctx.Err() != nil {
+			if ctx.Err() != nil && !errors.Is(context.Cause(ctx), errExits) {
 				return errInterrupted
 			}
 			return nil

@@ -20,13 +20,13 @@ import (
 // NewActorsCommand returns `troupe actors`.
 func NewActorsCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{
-		Use:   "actors [HOST]",
-		Short: "Show the supervision tree of a daemon",
-		Long: `Show the actors of a daemon, by default of the leading master. POLICY is what happens after a panic. MAILBOX counts the waiting messages, and
+		Use:   "actors [HOST|FRAMEWORK]",
+		Short: "Show the supervision tree of a daemon or a framework",
+		Long: `Show the actors of a daemon or a framework, by default of the leading master. POLICY is what happens after a panic. MAILBOX counts the waiting messages, and
 WAIT is the longest recent wait. An actor is stuck if WAIT grows and HANDLED doesn't.
 
 ` + hostHelp,
-		Example: "  troupe actors\n  troupe actors marathon --watch",
+		Example: "  troupe actors\n  troupe actors marathon --watch\n  troupe actors mapreduce",
 		Args:    cli.Arguments(0, 1, ""),
 	})
 	set := flags.On(command.Flags())
@@ -66,7 +66,7 @@ func (d daemon) list(ctx context.Context) (cli.Listed, error) {
 // row is an actor with the lines that connect it to its parent.
 type row struct {
 	observer.Actor
-	branch string
+	branch, host string
 }
 
 var columns = []cli.Column[row]{
@@ -92,7 +92,7 @@ func arrange(all []observer.Actor) (rows []row) {
 	}
 	var add func(actor observer.Actor, branch, indent string)
 	add = func(actor observer.Actor, branch, indent string) {
-		rows = append(rows, row{actor, branch})
+		rows = append(rows, row{Actor: actor, branch: branch})
 		own := children[actor.Name]
 		delete(children, actor.Name) // The recursion ends for any response.
 		for i, child := range own {

@@ -25,7 +25,14 @@ import (
 const leadingMaster = "master"
 
 const hostHelp = `HOST is master, marathon or chronos for the leading instance, or the host:port of any daemon. A hostname or an agent ID selects that agent, or
-the host's master if it has no agent. The command requires the level admin for /.`
+the host's master if it has no agent. FRAMEWORK is the name or ID of a program that uses the SDK, and selects its scheduler and its executors.
+The command requires the level admin for /, or deployer for the group of a confined framework.`
+
+// subject is a daemon or a program.
+type subject interface {
+	list(ctx context.Context) (cli.Listed, error)
+	record(ctx context.Context, settings recording, out, notes io.Writer) error
+}
 
 // daemon is the API of a master, an agent or a service.
 type daemon struct {
@@ -52,7 +59,7 @@ func defineClusterFlags(set *flags.Set) clusterFlags {
 }
 
 // find resolves a name as hostHelp describes. An address needs no leading master.
-func (f clusterFlags) find(ctx context.Context, name string) (daemon, error) {
+func (f clusterFlags) find(ctx context.Context, name string) (subject, error) {
 	if _, _, err := net.SplitHostPort(name); err == nil {
 		if _, err := f.master.Find(); err != nil { // It reads the credential of the context.
 			return daemon{}, err
@@ -72,7 +79,14 @@ func (f clusterFlags) find(ctx context.Context, name string) (daemon, error) {
 		return findService(ctx, leader, name)
 	}
 	endpoint, err := findHost(ctx, leader, name)
-	return daemon{endpoint: endpoint}, err
+	if !cli.IsNotFound(err) {
+		return daemon{endpoint: endpoint}, err
+	}
+	framework, err := findFramework(ctx, leader, name)
+	if cli.IsNotFound(err) {
+		err = cli.NotFound(fmt.Errorf("no host or framework is named %s; see `troupe agents` and `troupe frameworks`", cli.Printable(name)))
+	}
+	return framework, err
 }
 
 // findLeader handles a --master with the address of a standby, which would show its own actors.
