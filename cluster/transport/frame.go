@@ -167,6 +167,9 @@ func parseItem(b []byte) (item, error) {
 	if m < 0 || n+m != len(b) {
 		return item{}, fmt.Errorf("%w: length of an item's content", errMalformed)
 	}
+	if one, ok := parseUsualLetter(body); ok && number == itemLetter {
+		return one, nil
+	}
 	one := item{kind: number}
 	err := eachField(body, func(number protowire.Number, value field) error {
 		switch {
@@ -189,6 +192,33 @@ func parseItem(b []byte) (item, error) {
 		err = fmt.Errorf("%w: item without a receiver", errMalformed)
 	}
 	return one, err
+}
+
+// parseUsualLetter parses exactly the fields that queuedMessage writes for a sender. It saves the calls of eachField.
+func parseUsualLetter(b []byte) (one item, ok bool) {
+	var fields [letterMessage][]byte
+	for i := range fields {
+		if len(b) == 0 || b[0] != bytesTag(protowire.Number(i+1)) {
+			return item{}, false
+		}
+		value, n := protowire.ConsumeBytes(b[1:])
+		if n < 0 {
+			return item{}, false
+		}
+		fields[i], b = value, b[1+n:]
+	}
+	return item{kind: itemLetter, a: fields[0], b: fields[1], name: fields[2], message: fields[3]}, len(b) == 0 && len(fields[0]) > 0
+}
+
+// bytesTag returns the tag of a field with a length. It has one byte, because all numbers are below 16.
+func bytesTag(number protowire.Number) byte { return byte(number)<<3 | byte(protowire.BytesType) }
+
+// appendLength is like protowire.AppendVarint, but can be inlined.
+func appendLength(b []byte, length int) []byte {
+	if length < 1<<7 {
+		return append(b, byte(length))
+	}
+	return protowire.AppendVarint(b, uint64(length))
 }
 
 // queuedMessage is an outgoing message.
@@ -214,8 +244,7 @@ func (l queuedMessage) appendTo(b []byte) []byte {
 		b = appendString(b, letterFrom, l.from)
 	}
 	b = appendString(b, letterType, l.name)
-	b = protowire.AppendTag(b, letterMessage, protowire.BytesType)
-	return protowire.AppendBytes(b, l.message)
+	return append(appendLength(append(b, bytesTag(letterMessage)), len(l.message)), l.message...)
 }
 
 // appendWatch appends a wire.Watch as an item of this kind, itemWatch or itemUnwatch.
@@ -236,13 +265,12 @@ func appendEnded(b []byte, ended *wire.Ended) []byte {
 }
 
 func appendItemHead(b []byte, kind protowire.Number, bodySize int) []byte {
-	b = protowire.AppendVarint(b, uint64(protowire.SizeTag(kind)+protowire.SizeBytes(bodySize)))
-	b = protowire.AppendTag(b, kind, protowire.BytesType)
-	return protowire.AppendVarint(b, uint64(bodySize))
+	b = appendLength(b, protowire.SizeTag(kind)+protowire.SizeBytes(bodySize))
+	return appendLength(append(b, bytesTag(kind)), bodySize)
 }
 
 func appendString(b []byte, number protowire.Number, s string) []byte {
-	return protowire.AppendString(protowire.AppendTag(b, number, protowire.BytesType), s)
+	return append(appendLength(append(b, bytesTag(number)), len(s)), s...)
 }
 
 func sizeString(number protowire.Number, s string) int {

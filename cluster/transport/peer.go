@@ -75,7 +75,13 @@ func parseHello(hello *wire.Hello) (Peer, error) {
 
 // validName reports whether a name can be part of a PID's text.
 func validName(name string) bool {
-	return name != "" && len(name) <= maxName && utf8.ValidString(name) && !strings.ContainsAny(name, "@# \t\r\n")
+	for i := range len(name) { // It runs for each message, and strings.ContainsAny took a tenth of the sender's time.
+		switch name[i] {
+		case '@', '#', ' ', '\t', '\r', '\n':
+			return false
+		}
+	}
+	return name != "" && len(name) <= maxName && utf8.ValidString(name)
 }
 
 // listens reports whether an address can be dialled.

@@ -24,6 +24,7 @@ type reading struct {
 	counted int     // the part of Transport.assembly that is for partial
 	senders senders
 	targets map[string]*target
+	last    addressing
 	events  codec.EventDecoder
 }
 
@@ -225,27 +226,51 @@ func (s *session) handle(one item) error {
 
 // deliver sends a letter to its receiver if the rules allow it.
 func (s *session) deliver(one item) error {
-	to, kind, err := s.resolve(one.a, one.name)
-	if err != nil {
-		return err
-	}
-	if to.reserve != nil && !to.reserve(len(one.message)) {
-		return errInboxFull
-	}
-	var from *actor.PID
-	if len(one.b) > 0 {
-		if from, err = s.reading.senders.pid(s.peer, one.b); err != nil {
+	last := &s.reading.last
+	if !last.matches(one) {
+		if err := s.address(one); err != nil {
 			return err
 		}
 	}
-	message, err := s.decode(one.message, kind.New().Interface())
+	if last.to.reserve != nil && !last.to.reserve(len(one.message)) {
+		return errInboxFull
+	}
+	message, err := s.decode(one.message, last.kind)
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", errMalformed, one.name, err)
 	}
 	if err := s.t.checkRegistration(s.peer, message); err != nil {
 		return err
 	}
-	return s.t.hand(s.peer, to.pid, from, message)
+	return s.t.hand(s.peer, last.to.pid, last.from, message)
+}
+
+// addressing contains the resolved names of a letter. Most letters of a burst have those of the previous one.
+type addressing struct {
+	to   *target
+	from *actor.PID // nil if there is no sender
+	kind protoreflect.MessageType
+	name string // of kind
+}
+
+func (a *addressing) matches(one item) bool {
+	return a.to != nil && string(one.a) == a.to.pid.Id && string(one.b) == a.from.GetId() && string(one.name) == a.name
+}
+
+// address makes the names of a letter the last ones.
+func (s *session) address(one item) (err error) {
+	var next addressing
+	if next.to, next.kind, err = s.resolve(one.a, one.name); err != nil {
+		return err
+	}
+	if len(one.b) > 0 {
+		if next.from, err = s.reading.senders.pid(s.peer, one.b); err != nil {
+			return err
+		}
+	}
+	next.name = string(next.kind.Descriptor().FullName())
+	s.reading.last = next
+	return nil
 }
 
 // hand sends a peer's message to an actor of this node. If Config.Pace is set, the message waits for the peer's turn.
@@ -368,10 +393,14 @@ func (s *session) passEnded(one item) {
 	}
 }
 
-// decode decodes data into message, or returns an equivalent message of another type. Peers that connected to this
+// decode returns a message of that kind, or an equivalent one of another type. Peers that connected to this
 // node may be untrusted, so their messages are decoded only when there is enough memory. Peers that this node dialled
 // are trusted, because the operator configured their addresses.
-func (s *session) decode(data []byte, message proto.Message) (decoded proto.Message, err error) {
+func (s *session) decode(data []byte, kind protoreflect.MessageType) (decoded proto.Message, err error) {
+	if s.t.config.Mesh != nil {
+		return decodeOfProgram(data, kind)
+	}
+	message := kind.New().Interface()
 	if s.dialed {
 		return s.reading.decode(data, message)
 	}
@@ -380,6 +409,16 @@ func (s *session) decode(data []byte, message proto.Message) (decoded proto.Mess
 		return err
 	})
 	return decoded, err
+}
+
+// decodeOfProgram decodes a framework's own message. Mesos' rules for unknown enum values don't apply to it, and took a seventh of the
+// receiver's time for small messages.
+func decodeOfProgram(data []byte, kind protoreflect.MessageType) (proto.Message, error) {
+	message, intoEmpty := kind.New().Interface(), proto.UnmarshalOptions{Merge: true}
+	if len(data) <= frameSize {
+		return message, intoEmpty.Unmarshal(data, message)
+	}
+	return message, codec.WireInRoom(data, kind.Zero().Interface(), func() error { return intoEmpty.Unmarshal(data, message) })
 }
 
 func (r *reading) decode(data []byte, message proto.Message) (proto.Message, error) {
