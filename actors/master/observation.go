@@ -18,9 +18,8 @@ func (m *Master) relayObservation(ctx actors.Context, request *observation.Reque
 	}
 	agentID, executorID := &mesos.AgentID{Value: new(request.AgentId)}, &mesos.ExecutorID{Value: new(request.ExecutorId)}
 	if request.ExecutorId == "" {
-		m.send(f, &schedulerv1.Event{
-			Type: schedulerv1.Event_MESSAGE.Enum(), Message: &schedulerv1.Event_Message{AgentId: agentID, ExecutorId: executorID, Data: data},
-		})
+		message := &schedulerv1.Event_Message{AgentId: agentID, ExecutorId: executorID, Data: data}
+		m.send(f, &schedulerv1.Event{Type: schedulerv1.Event_MESSAGE.Enum(), Message: message})
 	} else if a := m.agents.Get(request.AgentId); a != nil && a.connected {
 		ctx.Send(a.pid, &wire.FrameworkMessage{AgentId: agentID, FrameworkId: f.frameworkID, ExecutorId: executorID, Data: data})
 	}

@@ -230,9 +230,9 @@ func TestSlowReaderIsDisconnected(t *testing.T) {
 	defer response.Body.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	flood := &schedulerv1.Event{Type: schedulerv1.Event_MESSAGE.Enum(), Message: &schedulerv1.Event_Message{
-		AgentId: &mesos.AgentID{Value: proto.String("S0")}, ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}, Data: make([]byte, 256<<10),
-	}}
+	flood := &schedulerv1.Event{Type: schedulerv1.Event_UPDATE.Enum(), Update: &schedulerv1.Event_Update{Status: &mesos.TaskStatus{
+		TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_RUNNING.Enum(), Data: make([]byte, 256<<10),
+	}}}
 	for node.Open() > 0 && ctx.Err() == nil {
 		node.Send("stream-1@"+apitest.Address, flood)
 	}

@@ -98,7 +98,10 @@ func byImportance(a, b live.Status) int {
 	if a.Parent.IsZero() != b.Parent.IsZero() {
 		return strings.Compare(a.Parent.Name, b.Parent.Name)
 	}
-	return cmp.Or(cmp.Compare(b.Mailbox.Queued, a.Mailbox.Queued), cmp.Compare(b.Restarts, a.Restarts), strings.Compare(a.PID.Name, b.PID.Name))
+	return cmp.Or(
+		cmp.Compare(b.Mailbox.Queued, a.Mailbox.Queued),
+		cmp.Compare(b.Restarts, a.Restarts),
+		strings.Compare(a.PID.Name, b.PID.Name))
 }
 
 // Names returns the names of the actors, in any order.

@@ -70,7 +70,8 @@ func (r *relay) handle(request *observation.Request, reply func(actors.Message))
 	defer r.mu.Unlock()
 	w := r.responses[request.Exchange]
 	if w == nil && request.Target != "" && r.ctx.Err() == nil {
-		w = &relayedResponse{request: request, reply: reply, header: http.Header{}, status: http.StatusOK, requested: make(chan struct{}, 1)}
+		w = &relayedResponse{request: request, reply: reply, header: http.Header{}, status: http.StatusOK}
+		w.requested = make(chan struct{}, 1)
 		w.ctx, w.cancel = context.WithCancel(r.ctx)
 		r.responses[request.Exchange] = w
 		r.serving.Go(func() { r.serve(w) })
