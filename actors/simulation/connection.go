@@ -66,8 +66,8 @@ func (l *link) answer(side int, life uint64) {
 		l.world.events.doAt(l.world.now+int64(greeting), func() { l.giveUp(side, life, "no answer") })
 	case !peer.running:
 		l.giveUp(side, life, "connection refused")
-	case l.refusal() != "":
-		l.giveUp(side, life, l.refusal())
+	case l.refusal(side) != "":
+		l.giveUp(side, life, l.refusal(side))
 	default:
 		l.connect(side)
 	}

@@ -16,6 +16,8 @@ type Membership struct {
 	Framework func() string
 	// CanProve reports whether the node reaches its agent or master, which a new connection requires.
 	CanProve func() bool
+	// DialsOnly means that the node accepts no connections.
+	DialsOnly bool
 	// Host is the node of the agent on whose machine the process runs; optional.
 	Host *Node
 }
@@ -30,13 +32,15 @@ func (n *Node) Join(membership Membership) {
 
 func (l *link) isMesh() bool { return l.nodes[0].membership != nil && l.nodes[1].membership != nil }
 
-// refusal returns why the nodes can't open a connection now; empty if they can.
-func (l *link) refusal() string {
+// refusal returns why one side can't open a connection now; empty if it can.
+func (l *link) refusal(side int) string {
 	if !l.isMesh() {
 		return ""
 	}
-	a, b := l.nodes[0].membership, l.nodes[1].membership
+	a, b := l.nodes[side].membership, l.nodes[1-side].membership
 	switch {
+	case b.DialsOnly:
+		return "the node has no port"
 	case a.Framework() == "" || b.Framework() == "":
 		return "the scheduler has not subscribed yet"
 	case a.Framework() != b.Framework():

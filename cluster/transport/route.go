@@ -46,7 +46,8 @@ func (d *destination) send(pid *actor.PID, message any) {
 		(*r).dispatch(pid, message)
 		return
 	}
-	if d.address == d.t.self.Address && d.incarnation != d.t.self.Incarnation {
+	isShared := d.t.config.Mesh != nil && !listens(d.address) // Clients have the same address.
+	if d.address == d.t.self.Address && d.incarnation != d.t.self.Incarnation && !isShared {
 		d.t.undeliverable(m, true, "the node has been restarted")
 		return
 	}

@@ -81,10 +81,10 @@ func (o Options) proveByAddress(ctx context.Context, request nodekey.Request) (n
 	return master.Prove(ctx, request)
 }
 
-// listen opens the port of a program's scheduler. The result is nil for other schedulers.
+// listen opens the port of a program's scheduler. Other schedulers only dial.
 func (o Options) listen() (*meshPort, error) {
 	if o.standalone {
-		return nil, nil
+		return dialOnly(o.membership.frameworkID, o.Log)
 	}
 	masters := o.Wire
 	if o.HTTP != nil {

@@ -23,7 +23,7 @@ import (
 // noPort is the address of a node that accepts no connections.
 const noPort = "127.0.0.1:0"
 
-// meshPort is the transport of a process for the other nodes of its framework. A nil meshPort has no effect.
+// meshPort is the transport of a process for the other nodes of its framework.
 type meshPort struct {
 	mesh transport.Mesh
 	wire *transport.Transport
@@ -56,28 +56,23 @@ func sourceAddress(daemons []string) string {
 	return "127.0.0.1"
 }
 
-func (p *meshPort) address() string {
-	if p == nil {
-		return noPort
-	}
-	return p.wire.Address()
+// dialOnly returns a meshPort that accepts no connections. framework is nil for a client.
+func dialOnly(framework func() string, log zerolog.Logger) (p *meshPort, err error) {
+	p = &meshPort{mesh: transport.Mesh{Framework: framework}}
+	p.wire, err = transport.Listen(transport.Config{Advertise: noPort, Mesh: &p.mesh, Log: log})
+	return p, err
 }
+
+func (p *meshPort) address() string { return p.wire.Address() }
 
 // serve connects the actors of a runtime, which has the port's address.
 func (p *meshPort) serve(runtime *live.Node, prove nodekey.Issuer) error {
-	if p == nil {
-		return nil
-	}
 	p.mesh.Prove, p.mesh.Inbox = prove, runtime.Inbox
 	return p.wire.Serve(runtime.System(), nil, runtime.Count)
 }
 
 // close sends the remaining messages. Call it after the actors have stopped, so that their watchers on other nodes are notified.
-func (p *meshPort) close() {
-	if p != nil {
-		closeTransport(p.wire)
-	}
-}
+func (p *meshPort) close() { closeTransport(p.wire) }
 
 func closeTransport(wire *transport.Transport) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
@@ -115,8 +110,8 @@ func Connect(log zerolog.Logger) (messenger actors.Messenger, disconnect func(),
 			"on an agent with --verify_executors")
 	}
 	log = Options{Log: log}.withLog().Log
-	p := &meshPort{}
-	if p.wire, err = transport.Listen(transport.Config{Advertise: noPort, Mesh: &p.mesh, Log: log}); err != nil {
+	p, err := dialOnly(nil, log)
+	if err != nil {
 		return nil, nil, err
 	}
 	runtime := live.NewNode(live.Config{Address: noPort, Log: log})

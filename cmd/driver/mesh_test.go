@@ -98,6 +98,7 @@ func (h *shard) Receive(s *custom.Session, msg actors.Message) {
 		}
 	case *local.ActorTerminated:
 		s.Send(h.scheduler, wrapperspb.String("terminated"))
+		s.Watch(actors.PID{Name: "unreachable", Address: "127.0.0.1:0", Incarnation: 1})
 	case *local.NodeDisconnected:
 		s.Send(h.scheduler, wrapperspb.String("disconnected"))
 	}
@@ -149,15 +150,15 @@ func (p *planner) Update(s *framework.Session, status *mesos.TaskStatus) {
 }
 
 func (p *planner) Receive(s *framework.Session, msg actors.Message) {
-	if p.events = append(p.events, msg.(*wrapperspb.StringValue).Value); len(p.events) == 2 {
+	if p.events = append(p.events, msg.(*wrapperspb.StringValue).Value); len(p.events) == 1 {
+		p.connected(p.pids[1])
+		s.Kill("b")
+	} else if len(p.events) == 3 {
 		s.Finish(strings.Join(p.events, ", "), nil)
-		return
 	}
-	p.connected(p.pids[1])
-	s.Kill("b")
 }
 
-const shardOutcome = "confirmed, terminated"
+const shardOutcome = "confirmed, terminated, disconnected"
 
 // Executors reach each other and their scheduler directly. A task can connect to them only if it belongs to their group.
 func TestExecutorsAreNodes(t *testing.T) {
@@ -193,6 +194,10 @@ func TestExecutorsAreNodes(t *testing.T) {
 		if got != shardOutcome {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
+	}
+	withoutPort := &planner{command: asShard + "=1 exec " + self, connected: func(actors.PID) {}}
+	if got, err := driver.Run(ctx, driver.Options{Wire: master, Info: info("dials")}, withoutPort); got != shardOutcome {
+		t.Errorf("without a port: %q, %v", got, err)
 	}
 }
 

@@ -73,7 +73,11 @@ func (a *Actor) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.WorkEnded:
 		a.workEnded(ctx, msg)
 	case *local.NodeDisconnected:
-		a.disconnected(ctx, msg.GetReason())
+		if msg.GetPid() == a.agent.Text() {
+			a.disconnected(ctx, msg.GetReason())
+		} else { // The executor has watched an actor of another node.
+			a.forward(ctx, msg)
+		}
 	case *local.ExecutorCallRefused:
 		a.callRefused(ctx, msg)
 	case *local.ExecutorSubscriptionDue:
@@ -85,9 +89,13 @@ func (a *Actor) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.CustomExecutorEndDue:
 		a.finish(ctx)
 	default:
-		if executor, ok := a.executor.(Receiving); ok {
-			executor.Receive(a.session(ctx), msg)
-		}
+		a.forward(ctx, msg)
+	}
+}
+
+func (a *Actor) forward(ctx actors.Context, msg actors.Message) {
+	if executor, ok := a.executor.(Receiving); ok {
+		executor.Receive(a.session(ctx), msg)
 	}
 }
 

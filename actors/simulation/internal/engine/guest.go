@@ -41,18 +41,15 @@ func (g *Guest) Outcome() *local.FrameworkFinished { return g.outcome }
 
 // AddFramework implements the method of package cluster, which has its description.
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() framework.Scheduler) *Guest {
-	return c.addGuest(info, sdk.Program{Scheduler: newScheduler})
+	return c.addGuest(info, sdk.Program{Scheduler: newScheduler}, true)
 }
 
 // AddProgram is like AddFramework for the scheduler of a program and its children.
 func (c *Cluster) AddProgram(info *mesos.FrameworkInfo, program sdk.Program) *Guest {
-	g := c.addGuest(info, program)
-	watched := c.guests.byAddress.Get(g.Address())
-	g.Join(simulation.Membership{Framework: func() string { return watched.id }, CanProve: func() bool { return c.Leader() != nil }})
-	return g
+	return c.addGuest(info, program, false)
 }
 
-func (c *Cluster) addGuest(info *mesos.FrameworkInfo, program sdk.Program) *Guest {
+func (c *Cluster) addGuest(info *mesos.FrameworkInfo, program sdk.Program, dialsOnly bool) *Guest {
 	newScheduler := program.Scheduler
 	info = guestInfo(info)
 	if err := codec.CheckRequired(info); err != nil {
@@ -88,6 +85,10 @@ func (c *Cluster) addGuest(info *mesos.FrameworkInfo, program sdk.Program) *Gues
 		return n.Spawn(frameworkName, kind, frameworkConfig(n, info, config))
 	})
 	g.Node = h.Node
+	watched := c.guests.byAddress.Get(g.Address())
+	g.Join(simulation.Membership{
+		Framework: func() string { return watched.id }, CanProve: func() bool { return c.Leader() != nil }, DialsOnly: dialsOnly,
+	})
 	g.AllowPanics(slices.Collect(maps.Keys(program.Kinds()))...)
 	return g
 }
