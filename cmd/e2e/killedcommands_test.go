@@ -285,7 +285,9 @@ func (k *killer) serve(server *daemon) *httptest.Server {
 		proxy := reverseproxy.To(&url.URL{Scheme: "http", Host: server.address})
 		proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 		proxy.ModifyResponse = func(response *http.Response) error {
-			k.count(r.Method+" "+r.URL.RequestURI(), isChange(r) && response.StatusCode < http.StatusMultipleChoices)
+			if isDryRun := r.URL.Path == "/v2/operations" && response.StatusCode == http.StatusNoContent; !isDryRun {
+				k.count(r.Method+" "+r.URL.RequestURI(), isChange(r) && response.StatusCode < http.StatusMultipleChoices)
+			}
 			return nil
 		}
 		proxy.ServeHTTP(w, r)
