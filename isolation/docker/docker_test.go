@@ -57,6 +57,8 @@ func TestDocker(t *testing.T) {
 		{"interrupted starts", interruptedStarts},
 		{"sessions", sessions},
 		{"piped input", pipedInput},
+		{"owners of files", ownersOfFiles},
+		{"image for another platform", foreignImage},
 		{"kept orphans", keptOrphans},
 		{"agent without Docker", agentWithoutDocker},
 		{"hanging engine", hangingEngine},

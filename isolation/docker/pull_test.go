@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -76,5 +77,24 @@ func pulls(a *agent) {
 	foreign.Container.Docker.Image, foreign.Container.Docker.Parameters = &name, []*mesos.Parameter{{Key: new("platform"), Value: new("linux/s390x")}}
 	if _, err := a.launch(foreign); err == nil || !strings.Contains(err.Error(), "s390x") {
 		a.t.Errorf("image for another platform: %v", err)
+	}
+}
+
+// The engine would start the image, and its program would fail.
+func foreignImage(a *agent) {
+	foreign := imagetest.Image(a.t, v1.Config{}, imagetest.Busybox(a.t))
+	config, err := foreign.ConfigFile()
+	if err == nil {
+		config.Architecture = "sparc64"
+		foreign, err = mutate.ConfigFile(foreign, config)
+	}
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.engine.Load("foreign:1", foreign)
+	order := a.order("sparc", "true")
+	order.Container.Docker.Image = new("foreign:1")
+	if _, err := a.launch(order); err == nil || !strings.Contains(err.Error(), "is for linux/sparc64, but this host is linux/") {
+		a.t.Errorf("error %v", err)
 	}
 }

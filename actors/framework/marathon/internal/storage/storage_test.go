@@ -92,3 +92,19 @@ func TestListOmitsOtherGroups(t *testing.T) {
 		}
 	}
 }
+
+// The digest of the file that has filled a volume survives the restore of a backup. Viewers don't get it.
+func TestSourceDigest(t *testing.T) {
+	w := newWorld(t)
+	w.sync()
+	for _, digest := range []string{"abc", ""} {
+		w.accept(&pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: data, SourceDigest: digest})
+		w.accept(&pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: w.turn.ledger.ID(w.turn.ledger.Restoring(data))})
+	}
+	for level, want := range map[rights.Level]string{rights.Deployer: "abc", rights.Viewer: ""} {
+		w.turn.Rights = rights.Levels(map[string]rights.Level{"/shop": level})
+		if got := w.turn.Status(w.Now(), w.turn.ledger.Current(data), nil).SourceDigest; got != want {
+			t.Errorf("%v: got %q, want %q", level, got, want)
+		}
+	}
+}
