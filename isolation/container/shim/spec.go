@@ -145,7 +145,8 @@ func decode(content string) (Spec, error) {
 // code encodes or decodes all fields.
 func (s *Spec) code(c *coder) {
 	for _, value := range []*string{
-		&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox, &s.Hostname, &s.Domainname, &s.Memo, &s.Lease,
+		&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox, &s.Hostname, &s.Domainname,
+		&s.Memo, &s.Lease,
 	} {
 		text(c, value)
 	}
