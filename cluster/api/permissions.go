@@ -63,7 +63,7 @@ func (m *Master) permissions() []permission {
 		{"GET", "/network/state", filtered},
 		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
 		{"GET", routing.AppPortsPath, filtered},
-		{"GET", observation.Path, observes},
+		{"GET POST", observation.Path, observes},
 		{"POST", observation.Path + "/", observes},
 	}
 }

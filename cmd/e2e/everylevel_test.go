@@ -122,7 +122,11 @@ func (c *shared) testRoutes(t *testing.T) {
 				continue // These don't depend on the user. TestEveryEndpoint lists them.
 			}
 			levels := levelsOf(group, route)
-			c.try(t, levels.reads, "GET", node.address+route+query, "")
+			if route == "/framework-actors" { // The framework in the query isn't confined; see TestDeployerObservesFramework.
+				c.try(t, levels.reads, "GET", node.address+route, "")
+			} else {
+				c.try(t, levels.reads, "GET", node.address+route+query, "")
+			}
 			switch route {
 			case "/secrets":
 				c.try(t, levels.changes, "PUT", node.address+route+"/shop/db", "value")

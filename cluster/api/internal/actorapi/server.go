@@ -30,7 +30,7 @@ type Server struct {
 	Actor actors.PID
 }
 
-// ServeHTTP implements http.Handler. The caller has authenticated the client, and checked the method.
+// ServeHTTP implements http.Handler. The caller has authenticated the client, and admits only POST below the path.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	id, who := web.Query(r).Get("framework_id"), access.Rights(r)
 	info := s.View.FrameworkInfo(id)
@@ -41,7 +41,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		web.Refuse(http.StatusNotFound, fmt.Sprintf("framework %.100q is not registered", id)).Send(w)
 	case !handler.Permitted(w, mayObserve(who, info)):
 	case handler.NameBelow(r, observation.Path) == "":
-		s.serveTrees(w, r, id)
+		if web.Allow(w, r, http.MethodGet) {
+			s.serveTrees(w, r, id)
+		}
 	case handler.NameBelow(r, observation.Path) == "recording":
 		s.serveRecording(w, r, id)
 	default:
