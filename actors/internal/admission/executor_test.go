@@ -50,7 +50,8 @@ func TestConfinedExecutor(t *testing.T) {
 		{GroupsPath, func(task *mesos.TaskInfo) { task.Executor.Container.NetworkInfos[0].Groups = []string{"/blog"} }},
 	} {
 		task := &mesos.TaskInfo{Resources: needs.Protos(), Executor: &mesos.ExecutorInfo{
-			Type: mesos.ExecutorInfo_CUSTOM.Enum(), ExecutorId: &mesos.ExecutorID{}, Resources: needs.Protos(), Command: &mesos.CommandInfo{},
+			Type: mesos.ExecutorInfo_CUSTOM.Enum(), ExecutorId: &mesos.ExecutorID{},
+			Resources: needs.Protos(), Command: &mesos.CommandInfo{},
 			Container: &mesos.ContainerInfo{
 				Type: mesos.ContainerInfo_DOCKER.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: new(routing.Name)}},
 				Docker: &mesos.ContainerInfo_DockerInfo{Network: mesos.ContainerInfo_DockerInfo_USER.Enum()},

@@ -114,7 +114,7 @@ func (c *Change) describe(ctx context.Context, t *pb.Target) (text string, hasRe
 // statusKey distinguishes the update of an app from its rollback.
 func statusKey(t *pb.Target) string { return t.Id + " " + t.Version }
 
-// launchProgress returns the last output of a new task that hasn't started, or "". Its agent writes it, for example while it pulls the image.
+// launchProgress returns the last output of a new task that hasn't started, or "". Only its agent writes it, as during a pull.
 func launchProgress(ctx context.Context, client marathonapi.Client, app marathonapi.App, version string) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The agent may be unreachable from here.
 	defer cancel()
