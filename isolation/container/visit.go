@@ -43,6 +43,10 @@ func (c *Containerizer) Visit(id *mesos.ContainerID, info *mesos.CommandInfo) (*
 	if err != nil {
 		return nil, fmt.Errorf("inspect container %s: %w", ct.key, err)
 	}
+	if docker := ct.dockerRecord(); docker != nil && docker.User != nil { // As in Docker, the program's later user has no effect.
+		spec.UID, spec.GID, spec.Groups = docker.User.UID, docker.User.GID, docker.User.Groups
+		spec.Rights.Bounding, spec.Rights.Effective = docker.User.Bounding, docker.User.Effective
+	}
 	if !spec.IsApart() {
 		return nil, nil
 	}

@@ -109,6 +109,24 @@ func TestDockerSettingsSurviveRestart(t *testing.T) {
 	}
 }
 
+// As in Docker, checks have the initial user and capabilities of a container whose entry point has switched to another user.
+func TestChecksKeepInitialUser(t *testing.T) {
+	t.Parallel()
+	e := newBuiltInEngine(t)
+	const rights = "grep -E '^(Uid|Gid|Groups|Cap|NoNew|Seccomp:)' /proc/self/status"
+	program := []string{"sh", "-c", rights + " >/initial; chmod 400 /initial; exec busybox su app -c 'id -u; exec sleep 1000'"}
+	order := dockerOrder(e.Work, "switch", e.registry.Push("switch:1", testImage(t, v1.Config{Cmd: program})), "cap-drop=NET_RAW")
+	if _, err := e.Start(order); err != nil {
+		t.Fatal(err)
+	}
+	awaitOutput(t, order, "1500")
+	e.restart(t, order)
+	compare := &mesos.CommandInfo{Value: new(rights + " | busybox diff /initial -")}
+	if got := runCheck(e, order, compare, hosttest.Patience); got.GetExitStatus() != 0 || got.GetError() != "" || got.GetTimedOut() {
+		t.Errorf("%v: %s", got, outputOf(order, "checks.log"))
+	}
+}
+
 // If the program of the image is process 1, checks and other commands leave it neither orphans nor zombies, however they end.
 func TestCommandsLeaveNoZombies(t *testing.T) {
 	t.Parallel()

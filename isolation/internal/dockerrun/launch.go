@@ -148,6 +148,7 @@ func (o *Options) Finish(spec *shim.Spec, image Image) error {
 		Environment: []byte(strings.Join(spec.Environment, "\x00")), Filter: spec.Rights.Filter,
 		FirstIsInit: spec.FirstIsInit, StopSignal: syscall.Signal(spec.StopSignal), StopsFirstOnly: spec.StopsFirstOnly,
 		HealthCheck: CheckOf(image.Config.Healthcheck, image.Config.Shell),
+		User:        &User{spec.UID, spec.GID, spec.Groups, spec.Rights.Bounding, spec.Rights.Effective},
 	})
 	spec.Memo = string(memo)
 	return err
@@ -166,6 +167,15 @@ type Record struct {
 	StopsFirstOnly bool
 	// HealthCheck is nil if the image has none.
 	HealthCheck *Check
+	// User is nil for containers of versions before 0.5.0.
+	User *User
+}
+
+// User is the initial user of a container, with its capabilities. Many entry points start as root, and then switch to another user.
+type User struct {
+	UID, GID            uint32
+	Groups              []uint32
+	Bounding, Effective *uint64
 }
 
 // ParseRecord parses the memo of a shim. It returns nil for containers of other types, and of older versions.
