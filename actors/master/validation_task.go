@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -208,13 +209,18 @@ func (a *agent) validateLevel(info *mesos.TaskInfo) error {
 			return refusef("The image %s needs Troupe, but agent %s is one of Apache Mesos", image, a.hostname())
 		}
 	}
+	needed := 0
+	if admission.MountsSubpath(info) {
+		needed = admission.SubpathLevel
+	}
 	for _, label := range info.GetLabels().GetLabels() {
-		if label.GetKey() != version.LevelLabel {
-			continue
+		if label.GetKey() == version.LevelLabel {
+			level, _ := strconv.Atoi(label.GetValue())
+			needed = max(needed, level)
 		}
-		if level, _ := strconv.Atoi(label.GetValue()); level > version.Level(a.troupeVersion) {
-			return refusef("Task needs a later version of Troupe than agent %s has; upgrade that host", a.hostname())
-		}
+	}
+	if needed > version.Level(a.troupeVersion) {
+		return refusef("Task needs a later version of Troupe than agent %s has; upgrade that host", a.hostname())
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // addVolumes mounts the sandbox, persistent volumes and the container's volumes.
@@ -135,6 +136,9 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persisten
 	if !filepath.IsAbs(from) {
 		if !filepath.IsLocal(from) {
 			return errors.New("a relative host_path must stay inside the sandbox")
+		}
+		if strings.Contains(from, "/") && secrets.IsConfined(ct.order.GetLabels()) { // Another task could add a link after checkInside.
+			return errors.New("with a Docker engine, a confined task can't mount a part of a volume; mount all of it, or add :ro to a file of a Compose project")
 		}
 		folder, rest, readOnly := ct.sandboxSource(from, persistent)
 		if err := checkInside(folder, rest); err != nil {

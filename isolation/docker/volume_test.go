@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Tasks can read and write all types of volumes, and can't write to read-only ones.
@@ -97,6 +98,13 @@ func volumes(a *agent) {
 		if _, err := a.launch(order); err == nil || !strings.Contains(err.Error(), "contains a symbolic link") {
 			a.t.Errorf("%s: error %v", id, err)
 		}
+	}
+	confined := a.order("confined", "true")
+	confined.Resources = append(confined.Resources, disk)
+	confined.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
+	confined.Container.Volumes = []*mesos.Volume{{ContainerPath: new("/a"), HostPath: new("persistent/part"), Mode: rw}}
+	if _, err := a.launch(confined); err == nil || !strings.Contains(err.Error(), "can't mount a part of a volume") {
+		a.t.Errorf("confined task: error %v", err)
 	}
 }
 

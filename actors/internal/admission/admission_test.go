@@ -113,6 +113,21 @@ func TestViolationsOfLaunches(t *testing.T) {
 	}
 }
 
+func TestSubpathsAndCapabilities(t *testing.T) {
+	for source, isAllowed := range map[string]bool{"data": true, "data/site.conf": true, "data/..a": true, "/etc": false, "..": false, "data/../../a": false} {
+		if violations := Check(Request{Task: confinedTask(&mesos.Volume{HostPath: &source})}); (violations == nil) != isAllowed {
+			t.Errorf("host path %s: got %v", source, violations)
+		}
+	}
+	for name, isAllowed := range map[string]bool{"CHOWN": true, "cap_setuid": true, "ALL": false, "MKNOD": false, "NET_RAW": false, "CHOWN,SYS_ADMIN": false} {
+		task := confinedTask()
+		task.Container.Docker.Parameters = append(task.Container.Docker.Parameters, &mesos.Parameter{Key: new("cap-add"), Value: &name})
+		if violations := Check(Request{Task: task}); (violations == nil) != isAllowed {
+			t.Errorf("capability %s: got %v", name, violations)
+		}
+	}
+}
+
 // A misspelled name would leave all fields of a message allowed.
 func TestTaskFieldsExist(t *testing.T) {
 	for name, fields := range taskFields {

@@ -3,6 +3,7 @@ package admission
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // This file contains the rules that keep a confined task away from its host.
@@ -83,6 +85,9 @@ var parameters = []string{
 	"stop-signal", "tmpfs", "user", "workdir",
 }
 
+// capabilities are those that a confined task has by default. It can add them again after it has dropped all.
+var capabilities = strings.Fields("AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID SYS_CHROOT")
+
 const noNewPrivileges = "no-new-privileges"
 
 // restrictions are the options of `docker run` that every confined task has.
@@ -143,6 +148,10 @@ func (c *checker) checkParameters(list []*mesos.Parameter) {
 		suffix, restricts := strings.CutPrefix(value, noNewPrivileges)
 		switch {
 		case slices.Contains(parameters, key):
+		case key == "cap-add":
+			if !slices.Contains(capabilities, strings.TrimPrefix(strings.ToUpper(value), "CAP_")) {
+				c.report(fmt.Sprintf("/container/docker/parameters(%d)", i), fmt.Errorf("a confined task can't have the capability %q; %s", value, Remedy))
+			}
 		case key == "oom-score-adj":
 			if strings.HasPrefix(value, "-") {
 				c.report(fmt.Sprintf("/container/docker/parameters(%d)", i), fmt.Errorf("a confined task can't have a negative oom-score-adj, "+
@@ -162,14 +171,21 @@ func (c *checker) checkParameters(list []*mesos.Parameter) {
 	}
 }
 
-// checkSource allows a name in the sandbox as a host path. A longer path could contain a link that an earlier task has left in a
-// persistent volume.
+// SubpathLevel is the first level of agents that can run the tasks of MountsSubpath. Other tasks can replace a part of the path by a link.
+// The built-in engine follows no link, but earlier agents would also pass the path to a Docker engine, which does.
+const SubpathLevel = 7
+
+// MountsSubpath reports whether a task is confined, and mounts a part of a volume.
+func MountsSubpath(task *mesos.TaskInfo) bool {
+	return secrets.IsConfined(task.GetLabels()) && slices.ContainsFunc(containerOf(task).GetVolumes(), func(volume *mesos.Volume) bool {
+		return strings.Contains(volume.GetHostPath(), "/")
+	})
+}
+
+// checkSource allows only a path in the sandbox as a host path.
 func (c *checker) checkSource(at string, volume *mesos.Volume) {
-	switch source := volume.GetHostPath(); {
-	case strings.HasPrefix(source, "/"), strings.HasPrefix(source+"/", "../"):
+	if source := volume.GetHostPath(); path.IsAbs(source) || slices.Contains(strings.Split(source, "/"), "..") {
 		c.report(at+"/hostPath", errors.New("a confined task can't mount a path of the host; use a named volume or a configuration file"))
-	case strings.Contains(source, "/"):
-		c.report(at+"/hostPath", errors.New("a confined task can't mount a part of a volume, such as a folder inside another mounted one; mount all of it"))
 	}
 	if volume.GetImage() != nil {
 		c.report(at+"/image", images.CheckMount(volume.Image.GetDocker().GetName(), volume.GetMode().String()))
