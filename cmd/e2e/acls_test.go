@@ -155,6 +155,6 @@ func TestEndpointsRequireAuthentication(t *testing.T) {
 
 // mayBeClosed reports whether a path requires more than a reader's permissions.
 func mayBeClosed(path string) bool {
-	return slices.ContainsFunc([]string{"/actors", "/toggle", "/registry/backup", "/release-framework", "/quorum/restore", "/revocations", "/host-maintenance"},
-		func(closed string) bool { return strings.HasSuffix(path, closed) })
+	paths := []string{"/actors", "/framework-actors", "/toggle", "/registry/backup", "/release-framework", "/quorum/restore", "/revocations", "/host-maintenance"}
+	return slices.ContainsFunc(paths, func(closed string) bool { return strings.HasSuffix(path, closed) })
 }
