@@ -81,6 +81,23 @@ func TestComposeVariablesBecomeSecrets(t *testing.T) {
 	p.succeeds("secret shop/migrate__env.URL: deleted", "app", "delete", "--group", "shop", "--purge", "--yes")
 }
 
+// A failed change is rolled back by default although it has added a password, which is a new secret.
+func TestRollbackOfNewPassword(t *testing.T) {
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	file := filepath.Join(s.folder, "compose.yaml")
+	const project = `{name: shop, services: {web: {image: %q, stop_signal: SIGKILL, %s}}}`
+	write(t, filepath.Join(s.folder, ".env"), "DB_PASSWORD=first5d20aa")
+	write(t, file, fmt.Sprintf(project, s.image, "command: sleep 1000"))
+	s.commands.succeeds("", "apply", file)
+	write(t, file, fmt.Sprintf(project, s.image, `command: "false", environment: [DB_PASSWORD]`))
+	s.commands.fails("/shop/web: Restored version", "apply", file)
+	s.commands.succeeds("shop/web__env.DB_PASSWORD", "secret", "list")
+}
+
 // A deployer stores and changes the secrets of variables, and a viewer can still plan the project.
 func TestComposeVariablesOfDeployer(t *testing.T) {
 	t.Parallel()

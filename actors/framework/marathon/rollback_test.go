@@ -195,7 +195,8 @@ func TestDefaultRollback(t *testing.T) {
 	for name, test := range map[string]struct {
 		before      []string
 		change      string
-		secrets     []string
+		secrets     []string // of the revision
+		stored      []string // secrets that the client has stored at once
 		kept, after string
 	}{
 		"typing error in the database's command": {before: []string{"db=1 +data, web=1"}, change: "db=bad +data, web=2", after: "db=1 web=1"},
@@ -203,6 +204,17 @@ func TestDefaultRollback(t *testing.T) {
 		"added service":                          {before: []string{"web=1"}, change: "mail=bad, web=2", after: "web=1"},
 		"rename":                                 {before: []string{"db=1@pg +data, web=1"}, change: "pg=1 +data, web=bad", after: "db=1 web=1"},
 		"release while an old instance serves":   {before: []string{"web=1"}, change: "web=bad +release", after: "web=1"},
+
+		"new secret": {before: []string{"web=1"}, change: "web=bad +secret", stored: []string{"shop/key"}, after: "web=1"},
+		"rename with a new secret": {
+			before: []string{"db=1@pg +data"}, change: "pg=bad +data +secret", stored: []string{"shop/key"}, after: "db=1",
+		},
+		"stored secret of the former version": {
+			before: []string{"web=1 +secret"}, change: "web=bad +secret", stored: []string{"shop/key"}, kept: "a secret", after: "web=bad!",
+		},
+		"stored secret of a renamed service": {
+			before: []string{"db=1@pg +data +secret"}, change: "pg=bad +data +secret", stored: []string{"shop/key"}, kept: "a secret", after: "pg=bad!",
+		},
 
 		"new image on a volume": {
 			before: []string{"db=1 +data"}, change: "db=bad@next +data", kept: "a new image has started on the files of /shop/db", after: "db=bad!",
@@ -221,7 +233,7 @@ func TestDefaultRollback(t *testing.T) {
 			s := startShop(t)
 			s.apply(test.before...)
 			request := s.request(test.change)
-			request.RollbackIfHarmless, request.Revision.Secrets = true, test.secrets
+			request.RollbackIfHarmless, request.Revision.Secrets, request.Secrets = true, test.secrets, test.stored
 			s.expect(s.send(request), test.kept, test.after)
 			if last := s.revisions(&pb.FindRevisions{}).Revisions[0]; last.State == pb.Revision_COMMITTED {
 				t.Errorf("the failed revision is committed: %v", last)

@@ -249,7 +249,7 @@ func (o *operation) isNew(part *pb.Part) bool {
 
 // harmOf returns why a default rollback isn't certainly harmless; empty if it is.
 func (o *operation) harmOf(r *rollback, targets []*pb.Target, converted []string) string {
-	if len(o.Request.Secrets)+len(o.Request.Revocable) > 0 {
+	if len(o.Request.Revocable) > 0 || slices.ContainsFunc(r.updates, o.usedChangedSecret) {
 		return "a secret has changed"
 	}
 	var hasReleased, isServing bool
@@ -274,6 +274,12 @@ func (o *operation) harmOf(r *rollback, targets []*pb.Target, converted []string
 		return "a release has run, and no old instance serves"
 	}
 	return o.cluster.Objection(targets)
+}
+
+// usedChangedSecret reports whether an app used one of the request's secrets before the change. A secret that only the new definitions
+// use doesn't affect a rollback.
+func (o *operation) usedChangedSecret(t *pb.Target) bool {
+	return t.Before != nil && usesSecret(o.cluster.Version(t.Id, t.Before.Version), o.Request.Secrets)
 }
 
 // holdOf returns why an app without progress must not be rolled back yet; nil if it can be.
