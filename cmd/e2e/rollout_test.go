@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,6 +59,10 @@ func TestFailedUpdates(t *testing.T) {
 
 	app(6, "Restored version", "update", "web", "--command=exit 4")
 	serving("after a default rollback")
+
+	marathon.request("POST", "/v2/operations", `{"kind": "update", "definitions": [{"id": "/web", "cmd": "exit 5"}]}`, http.StatusCreated, nil)
+	settled(t, marathon, "/web", 3)
+	serving("after a plain request")
 
 	// The advice also works after a timeout. No agent has this much memory.
 	app(6, "update again, or go back: troupe app rollback /web", "update", "web", "--mem=99999999", "--timeout=1s")

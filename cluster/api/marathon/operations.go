@@ -60,6 +60,10 @@ var operationKinds = map[string]pb.StartOperation_Kind{
 // maxTimeoutSeconds keeps the timeout of an operation within the range of durations.
 const maxTimeoutSeconds = 1e9
 
+// defaultMinRunningTime applies to operations without the parameter minRunningTime. Without it, a version that crashes at once would
+// replace all instances of an app without checks, and count as a success.
+const defaultMinRunningTime = 10 * time.Second
+
 func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Kind, Group, Version, Base, Deployment     string
@@ -127,6 +131,9 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	}
 	if ok = ok && setBase(w, request.Changes, body.Base); ok {
 		request.Settings, ok = deploymentSettings(w, r, false)
+	}
+	if ok && request.Settings.MinRunningTime == nil {
+		request.Settings.MinRunningTime = durationpb.New(defaultMinRunningTime)
 	}
 	if ok && request.DryRun {
 		access.NoteChange(r, false)
