@@ -140,15 +140,15 @@ func (d *decoder) introduced(expected reflect.Type) reflect.Type {
 		if t, err = typeNamed(name); err != nil {
 			panic(failure{fmt.Errorf("%w: %w", ErrOtherLayout, err)})
 		}
-	} else if typeName(t) != name {
+	} else if asInProgram(typeName(t)) != asInProgram(name) {
 		panic(failure{fmt.Errorf("%w: it was created from a %s, not a %s", ErrOtherLayout, name, typeName(t))})
 	}
 	l := layoutOf(planOf(t))
 	if l.problem != nil {
 		panic(failure{l.problem})
 	}
-	if l.text != string(text) {
-		panic(failure{fmt.Errorf("%w: %w", ErrOtherLayout, compareLayouts(string(text), l.text))})
+	if err := compareLayouts(asInProgram(string(text)), asInProgram(l.text)); err != nil {
+		panic(failure{fmt.Errorf("%w: %w", ErrOtherLayout, err)})
 	}
 	d.types = append(d.types, t)
 	return t

@@ -3,6 +3,7 @@ package image
 import (
 	"errors"
 	"math"
+	"os/exec"
 	"reflect"
 	"regexp"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -371,6 +373,13 @@ func TestImageOfAnotherBuild(t *testing.T) {
 	}
 	if err := Decode(data, newStage()); !errors.Is(err, ErrOtherLayout) {
 		t.Errorf("decoded into another actor: %v", err)
+	}
+}
+
+func TestTestsReadImageOfTheirProgram(t *testing.T) {
+	hosttest.Long(t)
+	if output, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "./testdata/program").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
 	}
 }
 

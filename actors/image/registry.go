@@ -3,6 +3,7 @@ package image
 import (
 	"fmt"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -31,7 +32,7 @@ func Types(values ...any) struct{} {
 	defer registry.Unlock()
 	for _, value := range values {
 		t := reflect.TypeOf(value)
-		name := typeName(t)
+		name := asInProgram(typeName(t))
 		if known, ok := registry.types[name]; ok && known != t {
 			panic("image: two types are named " + name)
 		}
@@ -57,7 +58,7 @@ func registeredFor(iface reflect.Type) []reflect.Type {
 func isRegistered(t reflect.Type) bool {
 	registry.RLock()
 	defer registry.RUnlock()
-	return registry.types[typeName(t)] == t
+	return registry.types[asInProgram(typeName(t))] == t
 }
 
 // typeNamed returns a registered type or a message type.
@@ -71,7 +72,7 @@ func typeNamed(name string) (reflect.Type, error) {
 	}
 	registry.RLock()
 	defer registry.RUnlock()
-	if t, ok := registry.types[name]; ok {
+	if t, ok := registry.types[asInProgram(name)]; ok {
 		return t, nil
 	}
 	return nil, fmt.Errorf("unknown type %s: it was renamed, or its package does not register it with image.Types", name)
@@ -91,6 +92,25 @@ func typeName(t reflect.Type) string {
 		return t.String()
 	}
 	return t.PkgPath() + "." + t.Name()
+}
+
+// testedPackage returns the import path of the package whose tests this process runs; empty in other programs.
+var testedPackage = sync.OnceValue(func() string {
+	if build, ok := debug.ReadBuildInfo(); ok {
+		if path, isTest := strings.CutSuffix(build.Path, ".test"); isTest {
+			return path
+		}
+	}
+	return ""
+})
+
+// asInProgram prepares names of types for a comparison. A program has the package path main, but its tests use its import path.
+// They must still read the images of that program.
+func asInProgram(names string) string {
+	if testedPackage() == "" {
+		return names
+	}
+	return strings.ReplaceAll(names, testedPackage()+".", "main.")
 }
 
 var messageInterface = reflect.TypeFor[proto.Message]()
