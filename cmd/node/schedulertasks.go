@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -61,6 +62,22 @@ func checkReachable(address, daemon string) error {
 		daemon, address)
 }
 
+// replaceLoopback gives the masters on the agent's own host the IP address that the agent advertises. The agent of a cluster's first
+// host reaches its master at 127.0.0.1, which is another interface in a container.
+func replaceLoopback(masters, agent string) string {
+	host, _, _ := net.SplitHostPort(agent)
+	var addresses []string
+	for address := range strings.SplitSeq(masters, ",") {
+		if parsed, _ := netip.ParseAddrPort(address); parsed.Addr().IsLoopback() {
+			address = net.JoinHostPort(host, fmt.Sprint(parsed.Port()))
+		}
+		if !slices.Contains(addresses, address) {
+			addresses = append(addresses, address)
+		}
+	}
+	return strings.Join(addresses, ",")
+}
+
 // authorityPath is the path of the cluster's CA certificate in the container of a scheduler.
 const authorityPath = "/run/troupe/ca.pem"
 
@@ -78,8 +95,11 @@ func (h frameworkHook) forScheduler(order *local.LaunchContainer) (*local.Launch
 	}
 	mode := order.Container.GetDocker().GetNetwork()
 	hasOwnNetwork := len(order.Container.NetworkInfos) > 0 || mode != mesos.ContainerInfo_DockerInfo_HOST
-	if err := checkReachable(masters, "master"); err != nil && hasOwnNetwork {
-		return nil, err
+	if hasOwnNetwork {
+		masters = replaceLoopback(masters, h.agent)
+		if err := checkReachable(masters, "master"); err != nil {
+			return nil, err
+		}
 	}
 	variables := []*mesos.Environment_Variable{
 		{Name: new("MESOS_MASTER"), Value: &masters},
