@@ -21,7 +21,8 @@ import (
 // sufficient, or if the grants are unknown.
 func (s *snapshot) tokenProblem(f *view.Framework, now time.Time) string {
 	info := f.Fact.Framework
-	if f.Fact.Connected || !access.IsToken(info.GetPrincipal()) || s.grantees == nil {
+	isStored := access.IsToken(info.GetPrincipal()) && !strings.HasPrefix(info.GetPrincipal(), access.TaskPrincipal("/"))
+	if f.Fact.Connected || !isStored || s.grantees == nil {
 		return ""
 	}
 	grantees, known := s.grantees()

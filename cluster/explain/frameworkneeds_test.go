@@ -60,6 +60,16 @@ func TestFrameworkWithoutItsToken(t *testing.T) {
 	}
 }
 
+// The token of a scheduler that runs as an app is never stored, so its absence isn't a revocation.
+func TestDisconnectedSchedulerApp(t *testing.T) {
+	f := frameworkFact("F", "train")
+	f.Connected, f.Framework.Principal = false, new("token:/lab")
+	s := (&Explainer{View: newWorld(t, f).view, Grantees: func() ([]*local.Grantee, bool) { return nil, true }}).snapshot(nil)
+	if got := s.tokenProblem(s.registered[0], night); got != "" {
+		t.Error(got)
+	}
+}
+
 // A larger host doesn't help a task that is limited to a small one.
 func TestDemandOnSmallHost(t *testing.T) {
 	large := agentFact("S2", func(a *local.AgentChanged) { a.Total[0].Scalar.Value = new(16.0) })
