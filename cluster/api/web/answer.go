@@ -205,6 +205,8 @@ func SendFile(w http.ResponseWriter, file io.Reader, size int64) {
 // CopyLive sends each part of a body as soon as it arrives.
 func CopyLive(w http.ResponseWriter, body io.Reader) error {
 	out, buffer := patient(w), make([]byte, 1<<10) // It grows on demand, because most streams are nearly idle.
+	// The server still writes the end of the response. The body may have been idle for longer than the last deadline.
+	defer func() { out.control.SetWriteDeadline(time.Now().Add(WriteTimeout)) }()
 	for {
 		n, err := body.Read(buffer)
 		if n > 0 {

@@ -111,6 +111,8 @@ func (r *recording) download(ctx context.Context, node daemon, target string, fi
 	for events := json.NewDecoder(body); r.summary == nil; {
 		var event observer.Event
 		switch err := events.Decode(&event); {
+		case errors.Is(err, io.EOF):
+			return errors.New("the recording ended early: the process has stopped responding")
 		case err != nil:
 			return fmt.Errorf("the recording ended early: read from %s: %w", node.endpoint.Address, err)
 		case event.End != nil:
