@@ -129,7 +129,7 @@ type Messenger interface {
 	// Send sends msg from Self.
 	Send(to PID, msg Message)
 	// Ask sends msg and waits for the first response, or until ctx ends. It returns ErrNoSuchActor if the receiver
-	// doesn't exist, or stops or restarts before it responds.
+	// doesn't exist, or stops before it responds. A restart counts as a stop only for an actor of this node.
 	Ask(ctx context.Context, to PID, msg Message) (Message, error)
 	// Watch makes this adapter receive *local.ActorTerminated or *local.NodeDisconnected, like Context.Watch.
 	Watch(pid PID)
