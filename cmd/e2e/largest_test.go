@@ -86,6 +86,7 @@ func largestRequests() map[string][]largeRequest {
 		"/images": {},
 		// These need a subscription; see testFrameworks.
 		"/api/v1/scheduler": {}, "/framework-troubles": {}, "/instances": {}, "/node-proof": {},
+		"/framework-actors": {}, // A recording has no body, and stores nothing.
 		// Its requests name a volume or a snapshot, and need a repository. The invalid ones have the largest size.
 		"/snapshots": {},
 		// Deployers can't apply pods. Deployments result from the changes above.
