@@ -71,6 +71,13 @@ func TestFirstSessionInBrowser(t *testing.T) {
 	b.fill("cmd", "echo 'ERROR: <i>no configuration' >&2; exit 3")
 	b.awaitText("2 instances are replaced.", "cmd none → echo 'ERROR: <i>no configuration' >&2; exit 3")
 	b.press("Deploy")
+	b.awaitText("exit 3 → none") // Marathon rolls it back.
+	eventually(t, "the app works again", func() error { return b.badge("running", "good") })
+
+	update := []string{"app", "update", "web", "--command=echo 'ERROR: <i>no configuration' >&2; exit 3", "--rollback=false"}
+	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, append(update, "--force", "--detach")...); got.status != 0 {
+		t.Fatal(got)
+	}
 	eventually(t, "the update fails", func() error { return b.badge("failing", "bad") })
 
 	b.clickOn("nav a", "Overview")
