@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // A confined container gets a private image of the engine only with its own password, and a registry on loopback only
@@ -41,9 +42,11 @@ func confinedImages(a *agent) {
 	}
 	privateRegistry, private := serve(true)
 	publicRegistry, public := serve(false)
+	group := "/shop"
 	order := func(image, password string) *local.LaunchContainer {
 		order := a.order("confined", "true")
 		order.Container.Docker.Image, order.Labels = &image, &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
+		order.Labels.Labels = append(order.Labels.Labels, &mesos.Label{Key: new(secrets.GroupLabel), Value: new(group)})
 		if password != "" {
 			config := fmt.Appendf(nil, `{"auths": {%q: {"auth": %q}}}`, privateRegistry, base64.StdEncoding.EncodeToString([]byte("ann:"+password)))
 			order.Container.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Docker: &mesos.Image_Docker{Config: &mesos.Secret{Value: &mesos.Secret_Value{Data: config}}}}}
@@ -64,7 +67,10 @@ func confinedImages(a *agent) {
 	pull(private, "right", "")
 	pull(public, "", "")
 	pull(private, "", "needs its own password")
+	pull(private, "expired", "") // The group has pulled the image with its former login.
+	group = "/blog"
 	pull(private, "wrong", "needs its own password")
+	group = "/shop"
 	stored, err := a.newContainer(order(private, "")).inspectImage()
 	if err != nil {
 		a.t.Fatal(err)
