@@ -113,7 +113,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			}
 		}
 		if err := checkTask(Of(r), rule, endpoint); err != nil {
-			respond(w, http.StatusForbidden, err.Error())
+			respond(w, http.StatusForbidden, "Not authorized: "+err.Error())
 			return
 		}
 		if Of(r).IsBalancer() {

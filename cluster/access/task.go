@@ -50,5 +50,5 @@ func checkTask(who Principal, rule Rule, endpoint string) error {
 	if !strings.HasPrefix(who.Name, TaskPrincipal("/")) || rule.Realm == Scheduler || endpoint == "/rights" || endpoint == "/explain" {
 		return nil
 	}
-	return errors.New("Not authorized: the credential of a task can only run frameworks; create a token for other requests")
+	return errors.New("the credential of a task can only run frameworks; create a token for other requests")
 }
