@@ -48,7 +48,11 @@ func (e Begun[I]) apply(r *pb.RolloutRecord) {
 	if e.Eager {
 		return
 	}
-	holdOccupied(r, e.App)
+	occupied := e.App // A canary that was promoted before it was ready doesn't take the slot of a missing instance.
+	occupied.Instances = slices.DeleteFunc(slices.Clone(e.App.Instances), func(i I) bool {
+		return i.Facts().Configuration == e.Target.Configuration && !i.Facts().Ready
+	})
+	holdOccupied(r, occupied)
 	if empty := e.Had - Count(r.Held); empty > 0 && previous != nil && !e.App.Named {
 		hold(r, "", previous, empty)
 	}

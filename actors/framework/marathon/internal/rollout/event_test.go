@@ -27,3 +27,20 @@ func TestEmptySlotAtUpgrade(t *testing.T) {
 		}
 	}
 }
+
+type fixedInstance Facts
+
+func (i fixedInstance) Facts() Facts { return Facts(i) }
+
+// One of two instances is missing when a canary is promoted. The stable version keeps that slot unless the canary works.
+func TestPromotionWithMissingInstance(t *testing.T) {
+	stable, target := &pb.AppVersion{Version: "1", Configuration: "1"}, &pb.AppVersion{Version: "2", Configuration: "2"}
+	for isReady, want := range map[bool]int{false: 2, true: 1} {
+		r := &pb.RolloutRecord{Stable: stable, Target: stable, Phase: pb.RolloutRecord_COMPLETE}
+		instances := []fixedInstance{{Configuration: "1", Running: true, Ready: true}, {Configuration: "2", Running: true, Ready: isReady}}
+		Handle(r, Begun[fixedInstance]{App: App[fixedInstance]{Instances: instances, Wanted: 2, Deploying: true}, Target: target, Had: 2})
+		if Count(r.Held) != want {
+			t.Errorf("ready %t: got {%v}, want %d held slots", isReady, r, want)
+		}
+	}
+}
