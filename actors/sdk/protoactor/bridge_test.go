@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -274,21 +276,34 @@ func TestGroupOfTroupesActors(t *testing.T) {
 	f.expect("pong")
 }
 
-// A client that knows nothing of Troupe asks the plain actor, which forwards the request to its parent.
+// A client that knows nothing of Troupe asks the plain actor, which forwards the request to its parent. The client is a second process,
+// because each start of remote replaces the global logger of gRPC.
 func TestExistingRemoteClient(t *testing.T) {
-	serve := func(system *actor.ActorSystem) {
-		endpoint := remote.NewRemote(system, remote.Configure("127.0.0.1", 0))
-		endpoint.Start()
-		t.Cleanup(func() { endpoint.Shutdown(false) })
+	const serverVariable = "TEST_REMOTE_SERVER"
+	if address := os.Getenv(serverVariable); address != "" {
+		askAsClient(t, address)
+		return
 	}
-	bridge, client := protoactor.NewBridge(newSystem()), newSystem()
-	serve(bridge.System())
-	serve(client)
+	system := newSystem()
+	bridge := protoactor.NewBridge(system)
+	endpoint := remote.NewRemote(system, remote.Configure("127.0.0.1", 0))
+	endpoint.Start()
+	t.Cleanup(func() { endpoint.Shutdown(false) })
 	f := start(t, sdk.Adapter{New: bridge.Adapter(onWord(func(ctx actor.Context, _ string) { ctx.Forward(ctx.Parent()) }))})
 	f.say("plain", "ping") // The response shows that the actor runs.
 	f.expect("pong")
 
-	answer, err := client.Root.RequestFuture(actor.NewPID(bridge.System().Address(), "plain"), word("ping"), timeout).Result()
+	client := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	client.Env = append(os.Environ(), serverVariable+"="+system.Address())
+	if output, err := client.CombinedOutput(); err != nil {
+		t.Errorf("client: %v: %s", err, output)
+	}
+}
+
+func askAsClient(t *testing.T, address string) {
+	system := newSystem()
+	remote.NewRemote(system, remote.Configure("127.0.0.1", 0)).Start()
+	answer, err := system.Root.RequestFuture(actor.NewPID(address, "plain"), word("ping"), timeout).Result()
 	if err != nil || answer.(*wrapperspb.StringValue).Value != "pong" {
 		t.Errorf("got %v, %v", answer, err)
 	}
