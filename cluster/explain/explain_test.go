@@ -335,7 +335,7 @@ func TestEveryRuleIsExplained(t *testing.T) {
 
 // Programs identify reasons by their cause, so the manual must list all causes.
 func TestEveryCauseIsDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/reference/why.md")
+	manual, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -348,7 +348,7 @@ func TestEveryCauseIsDocumented(t *testing.T) {
 	}
 	for _, word := range words {
 		if !strings.Contains(string(manual), "`"+word+"`") {
-			t.Errorf("docs/reference/why.md does not have %s", word)
+			t.Errorf("docs/reference/api.md does not have %s", word)
 		}
 	}
 }

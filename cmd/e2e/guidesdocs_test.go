@@ -13,7 +13,7 @@ import (
 
 // longPages need much time or several hosts. They are only tested with PAGES=all, so none of them may be
 // a task page of the manual.
-var longPages = []string{"README", "extending", "frameworks", "isolation", "mesos-marathon", "simulation", "zookeeper"}
+var longPages = []string{"README", "extending", "frameworks", "containers", "mesos-marathon", "simulation", "zookeeper"}
 
 // Every command in the documentation works as described, on separate machines for each page.
 func TestCommandsInTheDocs(t *testing.T) {
@@ -83,9 +83,9 @@ var packaged = map[string]string{
 		echo "ann:$(openssl passwd -apr1 sesame)" | troupe secret set shop/users
 		troupe cert --dir=. shop.example.com; mv shop.example.com.crt fullchain.pem; mv shop.example.com.key key.pem`,
 	"jobs":             shopProject + services("marathon", "chronos") + "echo '*/5 * * * * echo still here' > crontab",
-	"installation":     "",
+	"by-hand":          "",
 	"group-frameworks": imageArchives + services("marathon") + "echo sesame | troupe secret set lab/token",
-	"logging": imageArchives + shipperImage + services("marathon", "chronos") + `
+	"monitoring": imageArchives + shipperImage + services("marathon", "chronos") + `
 		troupe app run shop/web --command='echo ERROR; exec sleep 1000' --cpus=0.1 --mem=32
 		troupe job add backup --schedule='30 2 * * *' --command='echo denied'
 		troupe job run backup`,
@@ -94,7 +94,7 @@ var packaged = map[string]string{
 	"network": imageArchives + services("marathon", "chronos") +
 		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
 	"operating": services("marathon"),
-	"restore":   services(),
+	"recovery":  services(),
 	"slurm":     services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
 	"teams": imageArchives + services("marathon") +
 		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
@@ -156,7 +156,7 @@ const shipperImage = `(cd /srv/image; mkdir /srv/images/fluent
 
 // savedFiles contains the files that the reader of a page saves. Each is the code block of a page that begins with a comment with its name.
 var savedFiles = map[string]map[string]string{
-	"logging": {"logs.yaml": "operations/logging.md", "fluent-bit.yaml": "reference/telemetry.md"},
+	"monitoring": {"logs.yaml": "operations/monitoring.md", "fluent-bit.yaml": "reference/telemetry.md"},
 }
 
 // withPackage starts a new machine on which the package can be installed, after running a script.
@@ -193,9 +193,9 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		troupe app run greeter --command='exec sleep 1000' --cpus=0.1 --mem=32`,
 	"balancer": `mkdir -p /etc/haproxy; ` + installHAProxy + `
 		serve troupe marathon --master=127.0.0.1:5050`,
-	"configuration": `mkdir -p /etc/troupe /usr/share/troupe
+	"system": `mkdir -p /etc/troupe /usr/share/troupe
 		echo 'work_dir: /var/lib/mesos' > /usr/share/troupe/master.yaml
-		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/reference/configuration.md > /etc/troupe/master.yaml`,
+		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/reference/system.md > /etc/troupe/master.yaml`,
 	"data": startMaster + `
 		for n in 1 2; do
 			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
@@ -210,14 +210,14 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 	"extending": `go env -w GOPROXY=off GOFLAGS=-mod=mod GONOSUMDB='*'
 		[ ../troupe -ef . ] || { [ ! -e ../troupe ] || mv ../troupe ../another; ln -s "$REPOSITORY" ../troupe; }`,
 	"frameworks": "serve troupe local",
-	"isolation": startDocker + startMaster + `mkdir -p /srv/images /etc/cni/net.d; mknod /dev/fuse c 10 229
+	"containers": startDocker + startMaster + `mkdir -p /srv/images /etc/cni/net.d; mknod /dev/fuse c 10 229
 		# What the driver of a GPU has: its list, a device (that of /dev/null) and a program.
 		mount -t tmpfs tmpfs /proc/driver; mkdir -p /proc/driver/nvidia/gpus/0000:00:04.0
 		echo 'Device Minor: 0' > /proc/driver/nvidia/gpus/0000:00:04.0/information
 		mknod /dev/nvidia0 c 1 3; mknod /dev/nvidiactl c 1 3
 		printf '#!/bin/sh\necho one GPU' > /usr/bin/nvidia-smi; chmod +x /usr/bin/nvidia-smi
 		echo '{"cniVersion": "0.4.0", "name": "blue", "type": "bridge", "ipam": {"type": "host-local", "subnet": "10.1.0.0/24"}}' > /etc/cni/net.d/blue.conf`,
-	"marathon": `serve troupe local --marathon --agents=2
+	"deployments": `serve troupe local --marathon --agents=2
 		mkdir -p /etc/troupe; echo troupe secret > /etc/troupe/credential`,
 	"mesos-marathon": `echo 127.0.0.2 old >> /etc/hosts
 		serve troupe marathon --master=127.0.0.1:5050 --http_address=127.0.0.1
@@ -228,7 +228,7 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		openssl pkcs12 -export -in keys/old.crt -inkey keys/old.key -passout pass:secret -out /etc/marathon/keystore.p12`,
 	"observing": "serve troupe local --marathon\nuntil troupe app list; do sleep 0.1; done",
 	"quotas":    "serve troupe local --marathon",
-	"local":     installHAProxy,
+	"install":   installHAProxy,
 	"python": `serve troupe local
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,
 	"traces": "troupe local --trace=DIR -- sh -c 'echo hello'",

@@ -337,7 +337,7 @@ func TestRevisionsOfDeployer(t *testing.T) {
 	p.succeeds(`(?m)^2 +\S+ +current +\S*ann\S* +web, worker, job shop_report, secret shop/key$`, "app", "versions", "--group", "shop")
 	p.fails("Not authorized", "app", "rollback", "--group", "blog")
 
-	// The last steps of docs/operations/passwords.md: the database has the new password already, and the new code fails.
+	// The last steps of docs/operations/database-recovery.md: the database has the new password already, and the new code fails.
 	p.fails("troupe secret set shop/key", "apply", s.file("bad", "good3"))
 	p.succeeds("", "secret", "set", "--no_restart", "shop/key", "--file="+filepath.Join(s.folder, "key"))
 	s.checkJob("2 good3")

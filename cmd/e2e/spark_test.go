@@ -22,7 +22,7 @@ func TestSparkAsTwoApps(t *testing.T) {
 		return
 	}
 	homes, _ := filepath.Glob(prefix + "/lib/python3*/site-packages/pyspark")
-	page, err := os.ReadFile("../../docs/reference/spark.md")
+	page, err := os.ReadFile("../../docs/reference/examples.md")
 	if err != nil || len(homes) == 0 {
 		t.Fatalf("can't find the page, or pyspark in %s: %v", prefix, err)
 	}

@@ -132,7 +132,7 @@ func (f *front) visitAdmin() (stop func()) {
 // renewTwice requests a certificate that is soon due. Marathon renews that one by itself, if its own check passes the proxy.
 func (f *front) renewTwice() {
 	f.acme.RenewAfter(20 * time.Second)
-	f.host.enter("certificates", "troupe app renew "+domain)
+	f.host.enter("traffic", "troupe app renew "+domain)
 	f.acme.RenewAfter(0)
 	challenges := f.challenges.Load()
 	f.awaitRequests("get the next certificate", func(all []request) bool {

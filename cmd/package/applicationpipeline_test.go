@@ -78,9 +78,9 @@ func (a *application) restoreFromLaptop(l laptop) {
 	}
 	h := a.addPreparedServer()
 	a.hosts = []*host{h}
-	l.must(atSite.Replace(shown(a.t, "restore", "troupe host add --new --name=restored") + " root@" + h.address))
-	l.enter("restore", "troupe context use restored")
-	a.t.Log(l.must(shown(a.t, "restore", "troupe restore --kit=recovery.kit --context=restored")))
+	l.must(atSite.Replace(shown(a.t, "recovery", "troupe host add --new --name=restored") + " root@" + h.address))
+	l.enter("recovery", "troupe context use restored")
+	a.t.Log(l.must(shown(a.t, "recovery", "troupe restore --kit=recovery.kit --context=restored")))
 	h.wantNoKit(l)
 
 	a.client.mu.Lock()
@@ -89,5 +89,5 @@ func (a *application) restoreFromLaptop(l laptop) {
 	a.acme.awaitCertificate(h)
 	a.awaitVersions("4")
 	a.lostUntil = time.Now()
-	l.await("restore", "troupe volume list", "^/shop/data .*ready")
+	l.await("recovery", "troupe volume list", "^/shop/data .*ready")
 }

@@ -81,7 +81,7 @@ func (a *application) installCluster(hosts int, kit string) {
 			h.enter(installation, "sudo systemctl enable --now troupe-lb")
 			continue
 		}
-		h.enter("restore", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+		h.enter("recovery", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 		if hosts > 1 {
 			h.await(installation, "troupe app list", "^")
 			join = h.MustRun(asUser("sudo troupe invite --master"))
@@ -94,7 +94,7 @@ func (a *application) rehearse(kit string) {
 	a.installCluster(1, kit)
 	h := a.hosts[3]
 	a.t.Log(h.do("sudo troupe restore --kit=recovery.kit --drill"))
-	h.do(inProd(a.t, "restore", "troupe app restart shop/db"))
+	h.do(inProd(a.t, "recovery", "troupe app restart shop/db"))
 	h.Await("troupe exec prod/db -- psql --username=postgres --tuples-only --command='SELECT count(*) > 0 FROM rows' | grep -w t")
 	if tasks := strings.Fields(h.MustRun("troupe tasks -o name")); len(tasks) != 1 {
 		a.t.Errorf("the drill runs the tasks %v, want only that of the database", tasks)
@@ -134,7 +134,7 @@ func (a *application) restoreFrom(kit string) {
 	a.installCluster(3, kit)
 	a.hosts = a.hosts[len(lost):]
 	first := a.hosts[0]
-	a.t.Log(first.enter("restore", "sudo troupe restore --kit=recovery.kit"))
+	a.t.Log(first.enter("recovery", "sudo troupe restore --kit=recovery.kit"))
 
 	a.client.mu.Lock()
 	a.client.entries = []string{first.address, a.hosts[1].address, a.hosts[2].address}

@@ -142,9 +142,9 @@ func (a *application) changePassword() {
 	h := a.hosts[1]
 	h.MustRun(asUser(strings.Join([]string{
 		"set -e -o pipefail",
-		inProd(a.t, "passwords", "password=$(openssl rand -hex 16)"),
-		inProd(a.t, "passwords", `echo "ALTER ROLE postgres PASSWORD '$password'" | troupe exec -i shop/db -- psql --username=postgres`),
-		inProd(a.t, "passwords", `echo "$password" | troupe secret set shop/db`),
+		inProd(a.t, "database-recovery", "password=$(openssl rand -hex 16)"),
+		inProd(a.t, "database-recovery", `echo "ALTER ROLE postgres PASSWORD '$password'" | troupe exec -i shop/db -- psql --username=postgres`),
+		inProd(a.t, "database-recovery", `echo "$password" | troupe secret set shop/db`),
 		`echo "$password" > password`,
 	}, "\n")))
 	// Apart from the file that was just written, the password is only in the memory of the tasks.

@@ -35,7 +35,7 @@ func TestBalancerService(t *testing.T) {
 		` while ($c = $s->accept) { while (<$c>) { last if /^\r/ } print $c "HTTP/1.0 200 OK\r\n\r\nhello\n"; close $c }'\'''`)
 	first.MustRun("cd /home/eve; sed '/END CERTIFICATE/q' /root/shop.pem > fullchain.pem; sed '1,/END CERTIFICATE/d' /root/shop.pem > key.pem")
 	first.enter("domains", "cat fullchain.pem key.pem | troupe secret set shop/tls")
-	first.enter("routing", "troupe app update /shop/web --domain=shop.example.com --certificate=shop/tls")
+	first.enter("load-balancer", "troupe app update /shop/web --domain=shop.example.com --certificate=shop/tls")
 	const served = "curl -sfL --cacert /root/shop.pem --connect-to ::127.0.0.1: http://shop.example.com | grep hello"
 	first.Await(served)
 	first.Await(`jq -es 'any(.status == 200 and .app == "/shop/web" and .version)' /var/log/troupe-lb/access.log`)

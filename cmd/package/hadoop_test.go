@@ -18,12 +18,12 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
-const hadoopPage = "hadoop"
+const hadoopPage = "examples"
 
 // hadoopFiles is an absolute path, because tests that build packages change the directory.
 var hadoopFiles, _ = filepath.Abs("testdata/hadoop")
 
-// The Compose file of docs/reference/hadoop.md runs on three hosts. With INSPECT=1, the machines of a failed test keep running.
+// The Compose file of docs/reference/examples.md runs on three hosts. With INSPECT=1, the machines of a failed test keep running.
 func TestHadoop(t *testing.T) {
 	hosttest.Slow(t, "hadoop")
 	s := newSite(t)

@@ -23,7 +23,7 @@ import (
 var documentation, _ = filepath.Abs("../../docs")
 
 // installation is the page that sets up hosts without `troupe host`.
-const installation = "installation"
+const installation = "by-hand"
 
 // readPage returns the text of a page, whose name is unique among the folders of the manual.
 func readPage(t *testing.T, page string) string {

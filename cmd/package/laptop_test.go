@@ -30,7 +30,7 @@ func TestLaptop(t *testing.T) {
 	refused("troupe invite --client=ci --viewer=/shop --read_only", "can't be used with")
 	setUp := func(masters string) {
 		t.Helper()
-		output := first.do("sudo " + shown(t, "downloads", "troupe invite --client=alice"))
+		output := first.do("sudo " + shown(t, "install", "troupe invite --client=alice"))
 		line, note, _ := strings.Cut(output, "\n")
 		if !strings.HasPrefix(line, "troupe context set host1 --master="+masters+" --token=") || !strings.HasPrefix(note, "# This gives alice all permissions") {
 			t.Fatalf("the cluster prints %s", output)
@@ -61,12 +61,12 @@ func TestLaptop(t *testing.T) {
 	laptop.Await("export HOME=/root; ! output=$(troupe app scale clock 1 2>&1) && troupe app list | grep clock && grep -i '403\\|forbidden\\|not authorized' <<< $output")
 
 	// Each master can revoke a client of another one.
-	second.do("sudo " + shown(t, "downloads", "troupe revoke alice"))
+	second.do("sudo " + shown(t, "install", "troupe revoke alice"))
 	laptop.Await(asUser("troupe agents 2>&1 | grep 401"))
 	laptop.Await("HOME=/root troupe agents")
 
 	// A client with a level has only that one, and loses its earlier credential. So does one that may only read.
-	for _, lower := range []string{"troupe invite --client=ci --read_only", shown(t, "downloads", "troupe invite --client=ci --deployer=/shop")} {
+	for _, lower := range []string{"troupe invite --client=ci --read_only", shown(t, "install", "troupe invite --client=ci --deployer=/shop")} {
 		laptop.MustRun(asUser(first.MustRun("troupe invite --client=ci 2>/dev/null")))
 		laptop.MustRun(asUser("troupe agents"))
 		lowered := second.MustRun(lower)

@@ -282,7 +282,7 @@ func (d *database) restoreFromKit() {
 	d.installCluster()
 	d.ledger.forget(d.saved)
 	d.hosts[0].MustRun(asUser("cat > recovery.kit <<'END'\n" + kit + "END"))
-	d.t.Log(d.hosts[0].enter("restore", "sudo troupe restore --kit=recovery.kit"))
+	d.t.Log(d.hosts[0].enter("recovery", "sudo troupe restore --kit=recovery.kit"))
 }
 
 func (d *database) restoreSet() {

@@ -50,7 +50,7 @@ func TestReleaseIsReproducible(t *testing.T) {
 	if other := shell(t, second, "cat dist/"+checksumsFile); other != sums {
 		t.Errorf("the builds differ:\n%s\n%s", sums, other)
 	}
-	shell(t, dist, shown(t, "downloads", "sha256sum --check --ignore-missing SHA256SUMS"))
+	shell(t, dist, shown(t, "install", "sha256sum --check --ignore-missing SHA256SUMS"))
 	prefix := "troupe_" + version.Number + "_"
 	for _, name := range strings.Fields(`amd64.deb arm64.deb image.tar sbom.cdx.json linux_amd64.tar.gz linux_arm64.tar.gz
 darwin_amd64.tar.gz darwin_arm64.tar.gz windows_amd64.zip`) {

@@ -41,16 +41,16 @@ END`)
 	if len(strings.Fields(before)) != 2 {
 		t.Fatalf("the running tasks are %q", before)
 	}
-	lost.MustRun(shown(t, "restore", "troupe secret export-key data.key"))
-	lost.MustRun(shown(t, "restore", "troupe backup cluster.backup"))
+	lost.MustRun(shown(t, "recovery", "troupe secret export-key data.key"))
+	lost.MustRun(shown(t, "recovery", "troupe backup cluster.backup"))
 	for _, file := range []string{"cluster.backup", "data.key"} {
 		first.MustRun("base64 -d > " + file + " <<'END'\n" + strings.TrimSpace(lost.MustRun("base64 "+file)) + "\nEND")
 	}
 	lost.PowerOff()
 
-	first.MustRun(shown(t, "restore", "systemctl enable --now troupe-master troupe-agent troupe-marathon"))
-	second.MustRun(first.MustRun(shown(t, "restore", "troupe invite --master")))
-	first.MustRun(shown(t, "restore", "troupe restore cluster.backup --data_key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
+	first.MustRun(shown(t, "recovery", "systemctl enable --now troupe-master troupe-agent troupe-marathon"))
+	second.MustRun(first.MustRun(shown(t, "recovery", "troupe invite --master")))
+	first.MustRun(shown(t, "recovery", "troupe restore cluster.backup --data_key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
 	join := strings.TrimSpace(first.MustRun("troupe invite"))
 	agent.MustRun(join + " 2>&1 | grep 'add --again'")
 	agent.MustRun(join + " --again")
@@ -88,8 +88,8 @@ END`)
 	lost.PowerOff()
 
 	h.installRestic()
-	h.enter("restore", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
-	h.enter("restore", "sudo troupe restore --kit=recovery.kit")
+	h.enter("recovery", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+	h.enter("recovery", "sudo troupe restore --kit=recovery.kit")
 	h.Await("troupe exec shop/db -- cat data/starts | grep -x a-password,a-password,")
 	h.Await("troupe job list") // The kit has no state for Chronos.
 	h.MustRun("troupe restore --kit=/home/eve/recovery.kit | grep 'nothing is left to do'")

@@ -61,11 +61,11 @@ func TestTwoClusters(t *testing.T) {
 	prints("troupe invite --client=ann --read_only --context=drill", "troupe context set drill ")
 	l.must("troupe revoke ci --context=drill")
 	l.refused("troupe restore --kit=recovery.kit --drill", 1, "name that cluster with --context")
-	drill := shown(t, "restore", "troupe restore --kit=recovery.kit --drill --context=drill")
+	drill := shown(t, "recovery", "troupe restore --kit=recovery.kit --drill --context=drill")
 	l.refused(drill+" --at='2020-01-01 00:00'", 3, "the first snapshot of the state is from")
 	prints("echo n | script --quiet --command='"+drill+"' /dev/null", `(?s)apps: 1.*cluster: drill\s+Restore this\?.*nothing was changed`)
 	prints(drill, "the drill is ready")
-	l.must(shown(t, "restore", "troupe app restart shop/db --context=drill"))
+	l.must(shown(t, "recovery", "troupe app restart shop/db --context=drill"))
 	second.MustRun("troupe tasks | grep shop_db")
 	second.wantNoKit(l)
 

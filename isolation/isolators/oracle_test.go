@@ -166,7 +166,7 @@ func observe(t *testing.T, runner *containerizers.Composing, order *local.Launch
 // documentedDifferences returns a pattern for the keys in the last column of the table in the documentation.
 func documentedDifferences(t *testing.T) *regexp.Regexp {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/reference/isolation.md")
+	page, err := os.ReadFile("../../docs/reference/containers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

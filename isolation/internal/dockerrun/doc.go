@@ -7,5 +7,5 @@
 //	record := dockerrun.ParseRecord(spec.Memo)      // what the agent needs while the container is running
 //
 // TestDockerIsTheOracle in package isolators compares the result with a real engine. The allowed differences are listed
-// in docs/reference/isolation.md.
+// in docs/reference/containers.md.
 package dockerrun

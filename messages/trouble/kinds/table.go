@@ -91,7 +91,7 @@ var table = []Kind{
 	{"certificate_failing", warning, critical, Services, Separate, 5 * time.Minute, "The certificate of a domain can't be obtained."},
 	{"certificate_kept", notice, notice, Services, Separate, usual, "A domain keeps a certificate that would otherwise be replaced."},
 	{"domain_denied", critical, critical, Services, Separate, usual, "The built-in load balancer denies all requests for a domain, because it can't honor a protective label."},
-	{"passwords_unusable", critical, critical, Services, Separate, usual, "The secret with an app's [passwords](routing.md#passwords) is missing or invalid."},
+	{"passwords_unusable", critical, critical, Services, Separate, usual, "The secret with an app's [passwords](load-balancer.md#passwords) is missing or invalid."},
 	{"network_overlap", warning, warning, Services, Separate, usual, "A route of a host overlaps the network `troupe`."},
 	{"network_closed", notice, notice, Services, Separate, usual, "An agent gets no new tasks on the network `troupe`."},
 	{"router_failing", critical, critical, Services, Separate, usual, "The router of a host fails."},

@@ -86,11 +86,11 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	set.Uint32Var(agent.MaxCompletedExecutorsPerFramework, "max_completed_executors_per_framework", "number of completed executors to keep per framework")
 	f.modules = defineModuleFlags(set, "modules of Mesos, in JSON; only settings of container loggers and oversubscription are used")
 	f.loggerFlags = defineLoggerFlags(set, f.modules)
-	set.TextVar(&options.TaskLogLinks, "task_log_links", "directory for links to the output of tasks, for log collectors (see docs/operations/logging.md)")
+	set.TextVar(&options.TaskLogLinks, "task_log_links", "directory for links to the output of tasks, for log collectors (see docs/operations/monitoring.md)")
 	set.TextFunc("secret_resolver", "", "first source of secrets for tasks: "+secret.Help(), flags.Into(&options.Secrets, secret.New))
 
 	set.Section("Isolation")
-	set.TextVar(&options.Isolation, "isolation", "isolators for containers, comma-separated (see docs/reference/isolation.md); auto: all that the host supports")
+	set.TextVar(&options.Isolation, "isolation", "isolators for containers, comma-separated (see docs/reference/containers.md); auto: all that the host supports")
 	set.BoolVar(&options.IPC.Alone, "disallow_sharing_agent_ipc_namespace", "reject tasks that request the host's IPC namespace (with namespaces/ipc)")
 	set.BytesVar(&options.IPC.ShmSize, "default_container_shm_size", "size of /dev/shm in containers with their own IPC namespace (with namespaces/ipc; default: half of the memory)")
 	set.BoolVar(&options.PID.Alone, "disallow_sharing_agent_pid_namespace", "reject tasks that request the host's PID namespace (with namespaces/pid)")
