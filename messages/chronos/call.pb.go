@@ -728,7 +728,11 @@ type JobStatus struct {
 	// running, waiting, retrying, finished, disabled, paused or idle
 	State string `protobuf:"bytes,15,opt,name=state" json:"state,omitempty"`
 	// The most important first.
-	Reasons       []*reason.Reason `protobuf:"bytes,16,rep,name=reasons" json:"reasons,omitempty"`
+	Reasons []*reason.Reason `protobuf:"bytes,16,rep,name=reasons" json:"reasons,omitempty"`
+	// Requested runs that haven't been launched, oldest first: manual runs, retries, and runs after parents.
+	Waiting []*Wish `protobuf:"bytes,17,rep,name=waiting" json:"waiting,omitempty"`
+	// The jobs that run after this one, as far as the caller may view them.
+	Dependents    []string `protobuf:"bytes,18,rep,name=dependents" json:"dependents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -875,6 +879,20 @@ func (x *JobStatus) GetReasons() []*reason.Reason {
 	return nil
 }
 
+func (x *JobStatus) GetWaiting() []*Wish {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+func (x *JobStatus) GetDependents() []string {
+	if x != nil {
+		return x.Dependents
+	}
+	return nil
+}
+
 // Runs a job immediately. Response: Done.
 type RunJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -989,7 +1007,7 @@ func (x *MarkSuccess) GetCaller() *local.Caller {
 	return nil
 }
 
-// Kills the runs of a job. Response: Done.
+// Kills the runs of a job, and cancels the waiting ones. Its schedule continues. Response: Done.
 type KillRuns struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
@@ -1558,7 +1576,7 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"]\n" +
 	"\tJobsFound\x12-\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x19.troupe.chronos.JobStatusR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\xcd\x03\n" +
+	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\x9d\x04\n" +
 	"\tJobStatus\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\bR\x06queued\x12\x16\n" +
@@ -1576,7 +1594,11 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\bobstacle\x18\r \x01(\tR\bobstacle\x12\x14\n" +
 	"\x05hosts\x18\x0e \x03(\tR\x05hosts\x12\x14\n" +
 	"\x05state\x18\x0f \x01(\tR\x05state\x12/\n" +
-	"\areasons\x18\x10 \x03(\v2\x15.troupe.reason.ReasonR\areasons\"h\n" +
+	"\areasons\x18\x10 \x03(\v2\x15.troupe.reason.ReasonR\areasons\x12.\n" +
+	"\awaiting\x18\x11 \x03(\v2\x14.troupe.chronos.WishR\awaiting\x12\x1e\n" +
+	"\n" +
+	"dependents\x18\x12 \x03(\tR\n" +
+	"dependents\"h\n" +
 	"\x06RunJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\tR\targuments\x12,\n" +
@@ -1664,6 +1686,7 @@ var file_chronos_call_proto_goTypes = []any{
 	(*local.Caller)(nil),            // 30: troupe.local.Caller
 	(*Run)(nil),                     // 31: troupe.chronos.Run
 	(*reason.Reason)(nil),           // 32: troupe.reason.Reason
+	(*Wish)(nil),                    // 33: troupe.chronos.Wish
 }
 var file_chronos_call_proto_depIdxs = []int32{
 	28, // 0: troupe.chronos.Refused.consequences:type_name -> troupe.consequence.Consequence
@@ -1684,18 +1707,19 @@ var file_chronos_call_proto_depIdxs = []int32{
 	31, // 15: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
 	31, // 16: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
 	32, // 17: troupe.chronos.JobStatus.reasons:type_name -> troupe.reason.Reason
-	30, // 18: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
-	30, // 19: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
-	30, // 20: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
-	30, // 21: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
-	26, // 22: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
-	27, // 23: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
-	29, // 24: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	33, // 18: troupe.chronos.JobStatus.waiting:type_name -> troupe.chronos.Wish
+	30, // 19: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
+	30, // 20: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
+	30, // 21: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
+	30, // 22: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
+	26, // 23: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
+	27, // 24: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
+	29, // 25: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_chronos_call_proto_init() }

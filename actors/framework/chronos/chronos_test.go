@@ -474,6 +474,9 @@ func (w *world) show(status *pb.JobStatus) {
 	if status.Queued {
 		fmt.Fprintf(&w.out, ", queued (%s)", status.Unused)
 	}
+	if len(status.Runs) > 0 && len(status.Waiting) > 0 {
+		fmt.Fprintf(&w.out, ", %d waiting", len(status.Waiting))
+	}
 	fmt.Fprintf(&w.out, ", %d succeeded, %d failed, %d missed\n", job.SuccessCount, job.ErrorCount, status.Missed)
 	for _, run := range append(status.Past, status.Runs...) {
 		fmt.Fprintf(&w.out, "  %s %s %s\n", run.TaskId, run.State, run.Message)

@@ -40,7 +40,9 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 		r.Runs, r.Past, r.Missed, r.Successes = before.record.Runs, before.record.Past, before.record.Missed, before.record.Successes
 		r.Paused = before.record.Paused && job.Group() == before.record.Job.Group()
 		// The existing list stays unchanged, since the change may be rejected or only planned.
-		r.Wishes = slices.DeleteFunc(slices.Clone(before.record.Wishes), func(wish *pb.Wish) bool { return job.Disabled && !wish.ByHand })
+		r.Wishes = slices.DeleteFunc(slices.Clone(before.record.Wishes), func(wish *pb.Wish) bool {
+			return job.Disabled && (!wish.ByHand || wish.Attempt > 0)
+		})
 	}
 	completeResults(job, before)
 	if !msg.Dependent {
@@ -286,7 +288,7 @@ func (c *Chronos) markSuccess(s *framework.Session, msg *pb.MarkSuccess) *pb.Ref
 		return noSuchJob(msg.Name)
 	}
 	j.record.Successes = nil
-	c.succeeded(s, j)
+	c.succeeded(s, j, &pb.Wish{Due: s.Now().UnixMilli()})
 	c.markChanged(j)
 	return nil
 }

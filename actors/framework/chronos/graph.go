@@ -92,8 +92,8 @@ func (j *job) isActive() bool {
 		slices.ContainsFunc(j.record.Wishes, func(wish *pb.Wish) bool { return wish.ByHand || j.isEnabled() })
 }
 
-// deleteJob deletes a job and kills its runs. Its children then depend on its parents, or run by their own schedule if
-// there are none.
+// deleteJob deletes a job and kills its runs. Its children then depend on its parents, or inherit the future runs of its
+// schedule if there are none.
 func (c *Chronos) deleteJob(s *framework.Session, msg *pb.DeleteJob) *pb.Refused {
 	j := c.jobs[msg.Name]
 	if j == nil {
@@ -113,6 +113,7 @@ func (c *Chronos) deleteJob(s *framework.Session, msg *pb.DeleteJob) *pb.Refused
 		if len(r.Job.Parents) == 0 {
 			r.Job.Schedule, r.Job.ScheduleTimeZone = j.record.Job.Schedule, j.record.Job.ScheduleTimeZone
 			r.Next, r.Left = j.record.Next, j.record.Left
+			child.skipMissed(s.Now())
 		}
 		c.link(child)
 		c.markChanged(child)

@@ -62,9 +62,7 @@ func (c *Chronos) resume(s *framework.Session, members []*job) proto.Message {
 			continue
 		}
 		c.dropRetries(s, j)
-		if r := j.record; r.Left != 0 && r.Next != 0 && r.Next < s.Now().UnixMilli() {
-			j.skip(s.Now())
-		}
+		j.skipMissed(s.Now())
 		if j.record.Paused = false; j.isEnabled() {
 			changed.Jobs = append(changed.Jobs, j.name())
 		}

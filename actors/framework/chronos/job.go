@@ -130,6 +130,13 @@ func (j *job) advance(now time.Time) (missed int64) {
 	return missed
 }
 
+// skipMissed continues the schedule at its next time, without a run for the times that have passed.
+func (j *job) skipMissed(now time.Time) {
+	if r := j.record; r.Left != 0 && r.Next != 0 && r.Next < now.UnixMilli() {
+		j.skip(now)
+	}
+}
+
 // skip sets the next run to the first one after now. It returns the number of further runs that were due.
 func (j *job) skip(now time.Time) (passed int64) {
 	r := j.record

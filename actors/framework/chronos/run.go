@@ -123,7 +123,7 @@ func (c *Chronos) end(s *framework.Session, j *job, run *pb.Run) {
 	switch {
 	case run.State == mesos.TaskState_TASK_FINISHED.String():
 		c.count("runs.succeeded.counter")
-		c.succeeded(s, j)
+		c.succeeded(s, j, run.Wish)
 	case run.Killed, run.State == mesos.TaskState_TASK_KILLED.String(): // The run was killed on request and must not be restarted.
 		c.count("runs.killed.counter")
 	default:
@@ -131,7 +131,12 @@ func (c *Chronos) end(s *framework.Session, j *job, run *pb.Run) {
 	}
 }
 
-func (c *Chronos) succeeded(s *framework.Session, j *job) {
+// succeeded records a success, which ends the retries of earlier runs. Those with arguments of their own stay, because they do other work.
+func (c *Chronos) succeeded(s *framework.Session, j *job, done *pb.Wish) {
+	j.record.Wishes = slices.DeleteFunc(j.record.Wishes, func(wish *pb.Wish) bool {
+		isSameWork := wish.Arguments == "" || wish.Arguments == done.Arguments
+		return wish.Attempt > 0 && wish.Due <= done.Due && isSameWork
+	})
 	job := j.record.Job
 	job.SuccessCount++
 	job.ErrorsSinceLastSuccess, job.LastSuccess = 0, timestamp(s)
@@ -145,7 +150,7 @@ func (c *Chronos) succeeded(s *framework.Session, j *job) {
 // startRetries is the minimum number of retries for a run whose command hasn't started, and so has had no effect.
 const startRetries = 2
 
-// failed schedules a retry, unless the job has no retries left since its last success, or its next run is due first.
+// failed schedules a retry, unless the job is disabled, has no retries left since its last success, or its next run is due first.
 func (c *Chronos) failed(s *framework.Session, j *job, run *pb.Run) {
 	r, job := j.record, j.record.Job
 	retry := &pb.Wish{
@@ -153,7 +158,7 @@ func (c *Chronos) failed(s *framework.Session, j *job, run *pb.Run) {
 		Arguments: run.Wish.Arguments, ByHand: run.Wish.ByHand,
 	}
 	// Both strings are in the format of timestamp, which sorts by time.
-	hopeful := job.LastError == "" || job.LastSuccess >= job.LastError
+	hopeful := !job.Disabled && (job.LastError == "" || job.LastSuccess >= job.LastError)
 	hasNext := r.Left != 0 && r.Next != 0
 	isTooLate := !retry.ByHand && j.isEnabled() && hasNext && r.Next < retry.NotBefore
 	retries := job.GetRetries()
@@ -266,6 +271,7 @@ func (c *Chronos) killRuns(s *framework.Session, msg *pb.KillRuns) *pb.Refused {
 		run.Killed = true
 		c.kill(s, run.TaskId)
 	}
+	j.record.Wishes = nil
 	c.markChanged(j)
 	return nil
 }

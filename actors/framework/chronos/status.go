@@ -33,7 +33,7 @@ func (c *Chronos) status(j *job) *pb.JobStatus {
 	r := j.record
 	status := proto.CloneOf(&pb.JobStatus{
 		Queued: c.waiting.Has(j.name()), Unused: j.unused(), Obstacle: j.obstacle.kind, Hosts: j.hosts(), Missed: r.Missed,
-		Schedule: r.Job.Schedule, Left: r.Left, Runs: r.Runs, Past: r.Past,
+		Schedule: r.Job.Schedule, Left: r.Left, Runs: r.Runs, Past: r.Past, Waiting: r.Wishes,
 	})
 	status.Job = j.shown()
 	if status.Queued {
@@ -50,6 +50,11 @@ func (c *Chronos) status(j *job) *pb.JobStatus {
 	for _, wish := range r.Wishes {
 		if wish.Attempt > 0 && (wish.ByHand || j.isEnabled()) {
 			status.Retry = wish.NotBefore
+		}
+	}
+	for _, child := range c.childrenOf(j.name()) {
+		if c.sees(child) {
+			status.Dependents = append(status.Dependents, child.name())
 		}
 	}
 	status.State = j.state(status)

@@ -21,13 +21,16 @@ export const runNow = (name) => ask({
 
 /** @param {string} name */
 export const kill = (name) => ask({
-  title: `Kill running tasks of ${name}?`, button: 'Kill', danger: true, about: 'The current runs are killed and not retried. The job runs again at its next scheduled time.',
+  title: `Kill the runs of ${name}?`, button: 'Kill', danger: true,
+  about: 'Its running tasks are killed, and its waiting runs and retries are canceled. Its schedule continues.',
   act: () => send('DELETE', `${api}/task/kill/${encodeURIComponent(name)}`),
 });
 
-/** @param {string} name */
-export const remove = (name) => ask({
-  title: `Delete ${name}?`, button: 'Delete', danger: true, about: 'Running tasks are killed, and the history is deleted. Jobs that depend on this one run after its dependencies instead, or on its schedule. This can’t be undone.',
+/** @param {{job: {name: string, parents: string[]}, dependents: string[]}} found */
+export const remove = ({job: {name, parents}, dependents}) => ask({
+  title: `Delete ${name}?`, button: 'Delete', danger: true, about: 'Running tasks are killed, and the history is deleted. This can’t be undone.',
+  fields: dependents.length > 0 && h('p', null, 'These jobs run after it: ', h('strong', null, dependents.join(', ')), '. ',
+    parents.length > 0 ? `They will run after ${parents.join(', ')} instead.` : 'Those without another parent get its schedule, from its next time on.'),
   async act() {
     await send('DELETE', jobPath(name));
     location.hash = '#/jobs';
@@ -49,7 +52,7 @@ const change = (base, job) => send('POST', `${api}/edit`, {base, job});
 
 /** @param {any} found */
 export const disable = (found) => ask({
-  title: `Disable ${found.job.name}?`, button: 'Disable', about: 'The job doesn’t run on its schedule until it is enabled. Current runs continue.',
+  title: `Disable ${found.job.name}?`, button: 'Disable', about: 'The job doesn’t run on its schedule until it is enabled, and isn’t retried. Current runs continue.',
   act: () => change(definitionOf(found), {...definitionOf(found), disabled: true}),
 });
 

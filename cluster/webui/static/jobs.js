@@ -50,6 +50,17 @@ export const jobList = {
   })],
 };
 
+/** @param {{due: string, notBefore: string, attempt: number, byHand: boolean, arguments: string}[]} rows @param {() => void} changed */
+const waitingRuns = (rows, changed) => table({
+  title: 'Waiting runs', rows, changed,
+  columns: [
+    {title: 'Requested', cell: ({due}) => ago(Number(due) / 1000)},
+    {title: 'Cause', cell: ({attempt, byHand}) => attempt > 0 ? `retry ${attempt}` : byHand ? 'manual run' : 'automatic run'},
+    {title: 'Not before', cell: ({notBefore}) => Number(notBefore) > 0 && time(Number(notBefore) / 1000)},
+    {title: 'Arguments', cell: (run) => run.arguments && h('code', null, run.arguments)},
+  ],
+});
+
 /** @param {any[]} runs @param {string} framework @param {() => void} changed */
 function history(runs, framework, changed) {
   const began = (/** @type {any} */ run) => Number(run.started) || Number(run.launched);
@@ -95,9 +106,9 @@ export function oneJob(name) {
       const around = relatives(name);
       const failed = job.last && lastResult(job)[1] === 'bad' && job.last;
       return [
-        heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`, failed ? found.past.at(-1)?.taskId : undefined)}, 'Logs'), mayIn('deployer', job.group ?? '/') && [button('Run…', () => runNow(name)), found.runs.length > 0 && button('Kill…', () => kill(name), true),
+        heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`, failed ? found.past.at(-1)?.taskId : undefined)}, 'Logs'), mayIn('deployer', job.group ?? '/') && [button('Run…', () => runNow(name)), found.runs.length + found.waiting.length > 0 && button('Kill…', () => kill(name), true),
           button('Edit…', () => edit(found)), job.disabled ? (job.parents || job.left !== 0) && button('Enable…', () => enable(found)) : button('Disable…', () => disable(found)),
-          button('Delete…', () => remove(name), true)]),
+          button('Delete…', () => remove(found), true)]),
         definition.description && h('p', null, definition.description),
         reasonList(obstaclesIn(found.reasons), 'The job is waiting.'),
         failed && notice(h('strong', null, 'Last run failed '), ago(failed.ended / 1000), `: ${failed.message || lastResult(job)[0]} `, found.past.slice(-1).map((/** @type {any} */ run) => outputLinks(framework, run.agentId, run.taskId)),
@@ -109,6 +120,7 @@ export function oneJob(name) {
           ['Succeeded', number(definition.successCount)], ['Failed after all retries', number(definition.errorCount)], ['Missed', Number(found.missed) ? number(Number(found.missed)) : ''],
           ['Image', definition.container?.image], ['Command', definition.command && h('code', null, definition.command)],
         ]),
+        h('div', null, found.waiting.length > 0 && waitingRuns(found.waiting, changed)),
         history([...found.past, ...found.runs].reverse(), framework, changed),
         around.length > 1 && h('section', null, h('div', {class: 'heading'}, h('h2', null, 'Related jobs')), drawing(around, name)),
       ];

@@ -29,8 +29,7 @@ func Commands() []*cobra.Command {
 	}
 	parent.AddCommand(
 		newListCommand(), newAddCommand(), newRunCommand(), newHistoryCommand(), newLogsCommand(), newImportCommand(),
-		newChangeCommand("kill", "Kill the running tasks of a job", "task/kill/", "tasks killed"),
-		newChangeCommand("delete", "Delete a job and kill its running tasks", "job/", "deleted"),
+		newKillCommand(), newDeleteCommand(),
 	)
 	return []*cobra.Command{parent}
 }
@@ -56,15 +55,37 @@ func (c change) report(command *cobra.Command, name, result string) error {
 	return err
 }
 
-func newChangeCommand(name, short, path, result string) *cobra.Command {
-	command := &cobra.Command{Use: name + " NAME", Short: short, Args: cli.Arguments(1, 1, aName)}
+func newKillCommand() *cobra.Command {
+	command := &cobra.Command{Use: "kill NAME", Short: "Kill the running tasks of a job, and cancel its waiting runs", Args: cli.Arguments(1, 1, aName)}
 	way := defineChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		if _, err := way.Send(command.Context(), "DELETE", path+url.PathEscape(args[0]), nil); err != nil {
+		if _, err := way.Send(command.Context(), "DELETE", "task/kill/"+url.PathEscape(args[0]), nil); err != nil {
 			return cli.ForScripts(err)
 		}
-		return way.report(command, args[0], result)
+		return way.report(command, args[0], "tasks killed")
+	}
+	return command
+}
+
+func newDeleteCommand() *cobra.Command {
+	command := &cobra.Command{Use: "delete NAME", Short: "Delete a job and kill its running tasks", Args: cli.Arguments(1, 1, aName)}
+	way := defineChange(flags.On(command.Flags()))
+	command.ValidArgsFunction = way.Complete
+	command.RunE = func(command *cobra.Command, args []string) error {
+		before, _ := way.Status(command.Context(), args[0]) // The original Chronos has no status. The deletion reports other errors.
+		if _, err := way.Send(command.Context(), "DELETE", "job/"+url.PathEscape(args[0]), nil); err != nil {
+			return cli.ForScripts(err)
+		}
+		err := way.report(command, args[0], "deleted")
+		for _, name := range before.GetDependents() {
+			result := "no longer runs after " + args[0]
+			if dependent, err := way.Status(command.Context(), name); err == nil {
+				result += ". " + jobs.NextRun(dependent)
+			}
+			err = cmp.Or(err, way.report(command, name, result))
+		}
+		return err
 	}
 	return command
 }
