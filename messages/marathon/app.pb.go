@@ -85,6 +85,9 @@ type App struct {
 	Dependencies []string `protobuf:"bytes,19,rep,name=dependencies" json:"dependencies,omitempty"`
 	// Ports of an app on the host's network. Without this field, the app gets one port, in $PORT0.
 	PortDefinitions []*PortDefinition `protobuf:"bytes,20,rep,name=port_definitions,json=portDefinitions" json:"port_definitions,omitempty"`
+	// Public TCP ports that all load balancers open, and pass to ready instances or to the primary. Example: [{"port": 8883, "to": 1883,
+	// "tls": true}]
+	Tcp []*TcpPort `protobuf:"bytes,97,rep,name=tcp" json:"tcp,omitempty"`
 	// Use exactly the ports in portDefinitions, and start only on agents where they are free. Default: false.
 	RequirePorts *bool `protobuf:"varint,21,opt,name=require_ports,json=requirePorts" json:"require_ports,omitempty"`
 	// Networks of the instances. Without this field, they use that of the host. Example: [{"mode": "container/bridge"}]
@@ -359,6 +362,13 @@ func (x *App) GetPortDefinitions() []*PortDefinition {
 	return nil
 }
 
+func (x *App) GetTcp() []*TcpPort {
+	if x != nil {
+		return x.Tcp
+	}
+	return nil
+}
+
 func (x *App) GetRequirePorts() bool {
 	if x != nil && x.RequirePorts != nil {
 		return *x.RequirePorts
@@ -545,7 +555,7 @@ var File_marathon_app_proto protoreflect.FileDescriptor
 
 const file_marathon_app_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xce\x13\n" +
+	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xfa\x13\n" +
 	"\x03App\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03cmd\x18\x02 \x01(\tR\x03cmd\x12\x12\n" +
@@ -574,7 +584,8 @@ const file_marathon_app_proto_rawDesc = "" +
 	"\tcontainer\x18\x11 \x01(\v2\x1a.troupe.marathon.ContainerR\tcontainer\x12A\n" +
 	"\rhealth_checks\x18\x12 \x03(\v2\x1c.troupe.marathon.HealthCheckR\fhealthChecks\x12\"\n" +
 	"\fdependencies\x18\x13 \x03(\tR\fdependencies\x12J\n" +
-	"\x10port_definitions\x18\x14 \x03(\v2\x1f.troupe.marathon.PortDefinitionR\x0fportDefinitions\x12#\n" +
+	"\x10port_definitions\x18\x14 \x03(\v2\x1f.troupe.marathon.PortDefinitionR\x0fportDefinitions\x12*\n" +
+	"\x03tcp\x18a \x03(\v2\x18.troupe.marathon.TcpPortR\x03tcp\x12#\n" +
 	"\rrequire_ports\x18\x15 \x01(\bR\frequirePorts\x124\n" +
 	"\bnetworks\x18\x16 \x03(\v2\x18.troupe.marathon.NetworkR\bnetworks\x12K\n" +
 	"\x10upgrade_strategy\x18\x17 \x01(\v2 .troupe.marathon.UpgradeStrategyR\x0fupgradeStrategy\x122\n" +
@@ -638,19 +649,20 @@ var file_marathon_app_proto_goTypes = []any{
 	(*Container)(nil),          // 8: troupe.marathon.Container
 	(*HealthCheck)(nil),        // 9: troupe.marathon.HealthCheck
 	(*PortDefinition)(nil),     // 10: troupe.marathon.PortDefinition
-	(*Network)(nil),            // 11: troupe.marathon.Network
-	(*UpgradeStrategy)(nil),    // 12: troupe.marathon.UpgradeStrategy
-	(*Release)(nil),            // 13: troupe.marathon.Release
-	(*structpb.Value)(nil),     // 14: google.protobuf.Value
-	(*VersionInfo)(nil),        // 15: troupe.marathon.VersionInfo
-	(*structpb.Struct)(nil),    // 16: google.protobuf.Struct
-	(*ReadinessCheck)(nil),     // 17: troupe.marathon.ReadinessCheck
-	(*Check)(nil),              // 18: troupe.marathon.Check
-	(*ResourceLimits)(nil),     // 19: troupe.marathon.ResourceLimits
-	(*ExecutorResources)(nil),  // 20: troupe.marathon.ExecutorResources
-	(*Residency)(nil),          // 21: troupe.marathon.Residency
-	(*Pod)(nil),                // 22: troupe.marathon.Pod
-	(*SecretSource)(nil),       // 23: troupe.marathon.SecretSource
+	(*TcpPort)(nil),            // 11: troupe.marathon.TcpPort
+	(*Network)(nil),            // 12: troupe.marathon.Network
+	(*UpgradeStrategy)(nil),    // 13: troupe.marathon.UpgradeStrategy
+	(*Release)(nil),            // 14: troupe.marathon.Release
+	(*structpb.Value)(nil),     // 15: google.protobuf.Value
+	(*VersionInfo)(nil),        // 16: troupe.marathon.VersionInfo
+	(*structpb.Struct)(nil),    // 17: google.protobuf.Struct
+	(*ReadinessCheck)(nil),     // 18: troupe.marathon.ReadinessCheck
+	(*Check)(nil),              // 19: troupe.marathon.Check
+	(*ResourceLimits)(nil),     // 20: troupe.marathon.ResourceLimits
+	(*ExecutorResources)(nil),  // 21: troupe.marathon.ExecutorResources
+	(*Residency)(nil),          // 22: troupe.marathon.Residency
+	(*Pod)(nil),                // 23: troupe.marathon.Pod
+	(*SecretSource)(nil),       // 24: troupe.marathon.SecretSource
 }
 var file_marathon_app_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.App.env:type_name -> troupe.marathon.App.EnvEntry
@@ -661,28 +673,29 @@ var file_marathon_app_proto_depIdxs = []int32{
 	8,  // 5: troupe.marathon.App.container:type_name -> troupe.marathon.Container
 	9,  // 6: troupe.marathon.App.health_checks:type_name -> troupe.marathon.HealthCheck
 	10, // 7: troupe.marathon.App.port_definitions:type_name -> troupe.marathon.PortDefinition
-	11, // 8: troupe.marathon.App.networks:type_name -> troupe.marathon.Network
-	12, // 9: troupe.marathon.App.upgrade_strategy:type_name -> troupe.marathon.UpgradeStrategy
-	13, // 10: troupe.marathon.App.release:type_name -> troupe.marathon.Release
-	2,  // 11: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
-	14, // 12: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
-	15, // 13: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
-	16, // 14: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
-	14, // 15: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
-	17, // 16: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
-	18, // 17: troupe.marathon.App.check:type_name -> troupe.marathon.Check
-	19, // 18: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
-	20, // 19: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
-	3,  // 20: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
-	21, // 21: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
-	22, // 22: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
-	14, // 23: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
-	23, // 24: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	11, // 8: troupe.marathon.App.tcp:type_name -> troupe.marathon.TcpPort
+	12, // 9: troupe.marathon.App.networks:type_name -> troupe.marathon.Network
+	13, // 10: troupe.marathon.App.upgrade_strategy:type_name -> troupe.marathon.UpgradeStrategy
+	14, // 11: troupe.marathon.App.release:type_name -> troupe.marathon.Release
+	2,  // 12: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
+	15, // 13: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
+	16, // 14: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
+	17, // 15: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
+	15, // 16: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
+	18, // 17: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
+	19, // 18: troupe.marathon.App.check:type_name -> troupe.marathon.Check
+	20, // 19: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
+	21, // 20: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
+	3,  // 21: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
+	22, // 22: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
+	23, // 23: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
+	15, // 24: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
+	24, // 25: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_marathon_app_proto_init() }

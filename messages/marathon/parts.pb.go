@@ -1027,6 +1027,87 @@ func (x *Canary) GetPromoteAfterSeconds() float64 {
 	return 0
 }
 
+type TcpPort struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Port of the load balancers.
+	Port *int32 `protobuf:"varint,1,opt,name=port" json:"port,omitempty"`
+	// Port of the instances. Without it and portName, this is the same number.
+	To *int32 `protobuf:"varint,2,opt,name=to" json:"to,omitempty"`
+	// Name of the port of the instances, instead of its number.
+	PortName *string `protobuf:"bytes,3,opt,name=port_name,json=portName" json:"port_name,omitempty"`
+	// Accept TLS with the certificate of the app's domain. The instances receive plain TCP.
+	Tls *bool `protobuf:"varint,4,opt,name=tls" json:"tls,omitempty"`
+	// Send the client's address first, in version 2 of the PROXY protocol.
+	ProxyProtocol *bool `protobuf:"varint,5,opt,name=proxy_protocol" json:"proxy_protocol,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TcpPort) Reset() {
+	*x = TcpPort{}
+	mi := &file_marathon_parts_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TcpPort) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TcpPort) ProtoMessage() {}
+
+func (x *TcpPort) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_parts_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TcpPort.ProtoReflect.Descriptor instead.
+func (*TcpPort) Descriptor() ([]byte, []int) {
+	return file_marathon_parts_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TcpPort) GetPort() int32 {
+	if x != nil && x.Port != nil {
+		return *x.Port
+	}
+	return 0
+}
+
+func (x *TcpPort) GetTo() int32 {
+	if x != nil && x.To != nil {
+		return *x.To
+	}
+	return 0
+}
+
+func (x *TcpPort) GetPortName() string {
+	if x != nil && x.PortName != nil {
+		return *x.PortName
+	}
+	return ""
+}
+
+func (x *TcpPort) GetTls() bool {
+	if x != nil && x.Tls != nil {
+		return *x.Tls
+	}
+	return false
+}
+
+func (x *TcpPort) GetProxyProtocol() bool {
+	if x != nil && x.ProxyProtocol != nil {
+		return *x.ProxyProtocol
+	}
+	return false
+}
+
 type Release struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Command that /bin/sh runs. Without cmd and args, an app with 0 instances runs its own command, also whenever an app
@@ -1043,7 +1124,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_marathon_parts_proto_msgTypes[15]
+	mi := &file_marathon_parts_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1136,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[15]
+	mi := &file_marathon_parts_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1149,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{15}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Release) GetCmd() string {
@@ -1104,7 +1185,7 @@ type VersionInfo struct {
 
 func (x *VersionInfo) Reset() {
 	*x = VersionInfo{}
-	mi := &file_marathon_parts_proto_msgTypes[16]
+	mi := &file_marathon_parts_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1197,7 @@ func (x *VersionInfo) String() string {
 func (*VersionInfo) ProtoMessage() {}
 
 func (x *VersionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[16]
+	mi := &file_marathon_parts_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1210,7 @@ func (x *VersionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionInfo.ProtoReflect.Descriptor instead.
 func (*VersionInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{16}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VersionInfo) GetLastScalingAt() string {
@@ -1171,7 +1252,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_marathon_parts_proto_msgTypes[17]
+	mi := &file_marathon_parts_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1264,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[17]
+	mi := &file_marathon_parts_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1196,7 +1277,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{17}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Container) GetType() string {
@@ -1246,7 +1327,7 @@ type LinuxInfo struct {
 
 func (x *LinuxInfo) Reset() {
 	*x = LinuxInfo{}
-	mi := &file_marathon_parts_proto_msgTypes[18]
+	mi := &file_marathon_parts_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1339,7 @@ func (x *LinuxInfo) String() string {
 func (*LinuxInfo) ProtoMessage() {}
 
 func (x *LinuxInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[18]
+	mi := &file_marathon_parts_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1352,7 @@ func (x *LinuxInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinuxInfo.ProtoReflect.Descriptor instead.
 func (*LinuxInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{18}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LinuxInfo) GetSeccomp() *Seccomp {
@@ -1300,7 +1381,7 @@ type Seccomp struct {
 
 func (x *Seccomp) Reset() {
 	*x = Seccomp{}
-	mi := &file_marathon_parts_proto_msgTypes[19]
+	mi := &file_marathon_parts_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1393,7 @@ func (x *Seccomp) String() string {
 func (*Seccomp) ProtoMessage() {}
 
 func (x *Seccomp) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[19]
+	mi := &file_marathon_parts_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1406,7 @@ func (x *Seccomp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seccomp.ProtoReflect.Descriptor instead.
 func (*Seccomp) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{19}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Seccomp) GetProfileName() string {
@@ -1354,7 +1435,7 @@ type IpcInfo struct {
 
 func (x *IpcInfo) Reset() {
 	*x = IpcInfo{}
-	mi := &file_marathon_parts_proto_msgTypes[20]
+	mi := &file_marathon_parts_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1447,7 @@ func (x *IpcInfo) String() string {
 func (*IpcInfo) ProtoMessage() {}
 
 func (x *IpcInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[20]
+	mi := &file_marathon_parts_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1460,7 @@ func (x *IpcInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IpcInfo.ProtoReflect.Descriptor instead.
 func (*IpcInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{20}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *IpcInfo) GetMode() string {
@@ -1420,7 +1501,7 @@ type Docker struct {
 
 func (x *Docker) Reset() {
 	*x = Docker{}
-	mi := &file_marathon_parts_proto_msgTypes[21]
+	mi := &file_marathon_parts_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1513,7 @@ func (x *Docker) String() string {
 func (*Docker) ProtoMessage() {}
 
 func (x *Docker) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[21]
+	mi := &file_marathon_parts_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1526,7 @@ func (x *Docker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Docker.ProtoReflect.Descriptor instead.
 func (*Docker) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{21}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Docker) GetImage() string {
@@ -1514,7 +1595,7 @@ type PullConfig struct {
 
 func (x *PullConfig) Reset() {
 	*x = PullConfig{}
-	mi := &file_marathon_parts_proto_msgTypes[22]
+	mi := &file_marathon_parts_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1607,7 @@ func (x *PullConfig) String() string {
 func (*PullConfig) ProtoMessage() {}
 
 func (x *PullConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[22]
+	mi := &file_marathon_parts_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1620,7 @@ func (x *PullConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullConfig.ProtoReflect.Descriptor instead.
 func (*PullConfig) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{22}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PullConfig) GetSecret() string {
@@ -1561,7 +1642,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_marathon_parts_proto_msgTypes[23]
+	mi := &file_marathon_parts_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1654,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[23]
+	mi := &file_marathon_parts_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1667,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{23}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Parameter) GetKey() string {
@@ -1629,7 +1710,7 @@ type PortMapping struct {
 
 func (x *PortMapping) Reset() {
 	*x = PortMapping{}
-	mi := &file_marathon_parts_proto_msgTypes[24]
+	mi := &file_marathon_parts_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1722,7 @@ func (x *PortMapping) String() string {
 func (*PortMapping) ProtoMessage() {}
 
 func (x *PortMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[24]
+	mi := &file_marathon_parts_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1735,7 @@ func (x *PortMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortMapping.ProtoReflect.Descriptor instead.
 func (*PortMapping) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{24}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PortMapping) GetContainerPort() int32 {
@@ -1750,7 +1831,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_marathon_parts_proto_msgTypes[25]
+	mi := &file_marathon_parts_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1843,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[25]
+	mi := &file_marathon_parts_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1856,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{25}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Volume) GetContainerPath() string {
@@ -1884,7 +1965,7 @@ type PersistentVolume struct {
 
 func (x *PersistentVolume) Reset() {
 	*x = PersistentVolume{}
-	mi := &file_marathon_parts_proto_msgTypes[26]
+	mi := &file_marathon_parts_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +1977,7 @@ func (x *PersistentVolume) String() string {
 func (*PersistentVolume) ProtoMessage() {}
 
 func (x *PersistentVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[26]
+	mi := &file_marathon_parts_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +1990,7 @@ func (x *PersistentVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PersistentVolume.ProtoReflect.Descriptor instead.
 func (*PersistentVolume) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{26}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PersistentVolume) GetType() string {
@@ -2000,7 +2081,7 @@ type VolumeBackup struct {
 
 func (x *VolumeBackup) Reset() {
 	*x = VolumeBackup{}
-	mi := &file_marathon_parts_proto_msgTypes[27]
+	mi := &file_marathon_parts_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2093,7 @@ func (x *VolumeBackup) String() string {
 func (*VolumeBackup) ProtoMessage() {}
 
 func (x *VolumeBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[27]
+	mi := &file_marathon_parts_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2106,7 @@ func (x *VolumeBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeBackup.ProtoReflect.Descriptor instead.
 func (*VolumeBackup) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{27}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VolumeBackup) GetSchedule() string {
@@ -2079,7 +2160,7 @@ type BackupRetention struct {
 
 func (x *BackupRetention) Reset() {
 	*x = BackupRetention{}
-	mi := &file_marathon_parts_proto_msgTypes[28]
+	mi := &file_marathon_parts_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2172,7 @@ func (x *BackupRetention) String() string {
 func (*BackupRetention) ProtoMessage() {}
 
 func (x *BackupRetention) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[28]
+	mi := &file_marathon_parts_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2185,7 @@ func (x *BackupRetention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRetention.ProtoReflect.Descriptor instead.
 func (*BackupRetention) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{28}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BackupRetention) GetHours() int32 {
@@ -2153,7 +2234,7 @@ type ExternalVolume struct {
 
 func (x *ExternalVolume) Reset() {
 	*x = ExternalVolume{}
-	mi := &file_marathon_parts_proto_msgTypes[29]
+	mi := &file_marathon_parts_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +2246,7 @@ func (x *ExternalVolume) String() string {
 func (*ExternalVolume) ProtoMessage() {}
 
 func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[29]
+	mi := &file_marathon_parts_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2259,7 @@ func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalVolume.ProtoReflect.Descriptor instead.
 func (*ExternalVolume) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{29}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ExternalVolume) GetName() string {
@@ -2251,7 +2332,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_marathon_parts_proto_msgTypes[30]
+	mi := &file_marathon_parts_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2344,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[30]
+	mi := &file_marathon_parts_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2357,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{30}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *HealthCheck) GetProtocol() string {
@@ -2382,7 +2463,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_marathon_parts_proto_msgTypes[31]
+	mi := &file_marathon_parts_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2394,7 +2475,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[31]
+	mi := &file_marathon_parts_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2407,7 +2488,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{31}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Command) GetValue() string {
@@ -2504,7 +2585,13 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x0emaximum_starts\x18\x04 \x01(\x05R\rmaximumStarts\"Z\n" +
 	"\x06Canary\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\x05R\tinstances\x122\n" +
-	"\x15promote_after_seconds\x18\x02 \x01(\x01R\x13promoteAfterSeconds\"X\n" +
+	"\x15promote_after_seconds\x18\x02 \x01(\x01R\x13promoteAfterSeconds\"\x84\x01\n" +
+	"\aTcpPort\x12\x12\n" +
+	"\x04port\x18\x01 \x01(\x05R\x04port\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x05R\x02to\x12\x1b\n" +
+	"\tport_name\x18\x03 \x01(\tR\bportName\x12\x10\n" +
+	"\x03tls\x18\x04 \x01(\bR\x03tls\x12&\n" +
+	"\x0eproxy_protocol\x18\x05 \x01(\bR\x0eproxy_protocol\"X\n" +
 	"\aRelease\x12\x10\n" +
 	"\x03cmd\x18\x01 \x01(\tR\x03cmd\x12\x12\n" +
 	"\x04args\x18\x02 \x03(\tR\x04args\x12'\n" +
@@ -2642,7 +2729,7 @@ func file_marathon_parts_proto_rawDescGZIP() []byte {
 	return file_marathon_parts_proto_rawDescData
 }
 
-var file_marathon_parts_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_marathon_parts_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_marathon_parts_proto_goTypes = []any{
 	(*ReadinessCheck)(nil),     // 0: troupe.marathon.ReadinessCheck
 	(*Check)(nil),              // 1: troupe.marathon.Check
@@ -2659,58 +2746,59 @@ var file_marathon_parts_proto_goTypes = []any{
 	(*Network)(nil),            // 12: troupe.marathon.Network
 	(*UpgradeStrategy)(nil),    // 13: troupe.marathon.UpgradeStrategy
 	(*Canary)(nil),             // 14: troupe.marathon.Canary
-	(*Release)(nil),            // 15: troupe.marathon.Release
-	(*VersionInfo)(nil),        // 16: troupe.marathon.VersionInfo
-	(*Container)(nil),          // 17: troupe.marathon.Container
-	(*LinuxInfo)(nil),          // 18: troupe.marathon.LinuxInfo
-	(*Seccomp)(nil),            // 19: troupe.marathon.Seccomp
-	(*IpcInfo)(nil),            // 20: troupe.marathon.IpcInfo
-	(*Docker)(nil),             // 21: troupe.marathon.Docker
-	(*PullConfig)(nil),         // 22: troupe.marathon.PullConfig
-	(*Parameter)(nil),          // 23: troupe.marathon.Parameter
-	(*PortMapping)(nil),        // 24: troupe.marathon.PortMapping
-	(*Volume)(nil),             // 25: troupe.marathon.Volume
-	(*PersistentVolume)(nil),   // 26: troupe.marathon.PersistentVolume
-	(*VolumeBackup)(nil),       // 27: troupe.marathon.VolumeBackup
-	(*BackupRetention)(nil),    // 28: troupe.marathon.BackupRetention
-	(*ExternalVolume)(nil),     // 29: troupe.marathon.ExternalVolume
-	(*HealthCheck)(nil),        // 30: troupe.marathon.HealthCheck
-	(*Command)(nil),            // 31: troupe.marathon.Command
-	nil,                        // 32: troupe.marathon.PortDefinition.LabelsEntry
-	nil,                        // 33: troupe.marathon.Network.LabelsEntry
-	nil,                        // 34: troupe.marathon.PortMapping.LabelsEntry
-	(*structpb.Value)(nil),     // 35: google.protobuf.Value
-	(*structpb.ListValue)(nil), // 36: google.protobuf.ListValue
-	(*structpb.Struct)(nil),    // 37: google.protobuf.Struct
+	(*TcpPort)(nil),            // 15: troupe.marathon.TcpPort
+	(*Release)(nil),            // 16: troupe.marathon.Release
+	(*VersionInfo)(nil),        // 17: troupe.marathon.VersionInfo
+	(*Container)(nil),          // 18: troupe.marathon.Container
+	(*LinuxInfo)(nil),          // 19: troupe.marathon.LinuxInfo
+	(*Seccomp)(nil),            // 20: troupe.marathon.Seccomp
+	(*IpcInfo)(nil),            // 21: troupe.marathon.IpcInfo
+	(*Docker)(nil),             // 22: troupe.marathon.Docker
+	(*PullConfig)(nil),         // 23: troupe.marathon.PullConfig
+	(*Parameter)(nil),          // 24: troupe.marathon.Parameter
+	(*PortMapping)(nil),        // 25: troupe.marathon.PortMapping
+	(*Volume)(nil),             // 26: troupe.marathon.Volume
+	(*PersistentVolume)(nil),   // 27: troupe.marathon.PersistentVolume
+	(*VolumeBackup)(nil),       // 28: troupe.marathon.VolumeBackup
+	(*BackupRetention)(nil),    // 29: troupe.marathon.BackupRetention
+	(*ExternalVolume)(nil),     // 30: troupe.marathon.ExternalVolume
+	(*HealthCheck)(nil),        // 31: troupe.marathon.HealthCheck
+	(*Command)(nil),            // 32: troupe.marathon.Command
+	nil,                        // 33: troupe.marathon.PortDefinition.LabelsEntry
+	nil,                        // 34: troupe.marathon.Network.LabelsEntry
+	nil,                        // 35: troupe.marathon.PortMapping.LabelsEntry
+	(*structpb.Value)(nil),     // 36: google.protobuf.Value
+	(*structpb.ListValue)(nil), // 37: google.protobuf.ListValue
+	(*structpb.Struct)(nil),    // 38: google.protobuf.Struct
 }
 var file_marathon_parts_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Check.exec:type_name -> troupe.marathon.ExecCheck
 	4,  // 1: troupe.marathon.Check.http:type_name -> troupe.marathon.HttpCheck
 	5,  // 2: troupe.marathon.Check.tcp:type_name -> troupe.marathon.TcpCheck
 	3,  // 3: troupe.marathon.ExecCheck.command:type_name -> troupe.marathon.ShellOrArguments
-	35, // 4: troupe.marathon.ResourceLimits.cpus:type_name -> google.protobuf.Value
-	35, // 5: troupe.marathon.ResourceLimits.mem:type_name -> google.protobuf.Value
-	32, // 6: troupe.marathon.PortDefinition.labels:type_name -> troupe.marathon.PortDefinition.LabelsEntry
-	33, // 7: troupe.marathon.Network.labels:type_name -> troupe.marathon.Network.LabelsEntry
+	36, // 4: troupe.marathon.ResourceLimits.cpus:type_name -> google.protobuf.Value
+	36, // 5: troupe.marathon.ResourceLimits.mem:type_name -> google.protobuf.Value
+	33, // 6: troupe.marathon.PortDefinition.labels:type_name -> troupe.marathon.PortDefinition.LabelsEntry
+	34, // 7: troupe.marathon.Network.labels:type_name -> troupe.marathon.Network.LabelsEntry
 	14, // 8: troupe.marathon.UpgradeStrategy.canary:type_name -> troupe.marathon.Canary
-	21, // 9: troupe.marathon.Container.docker:type_name -> troupe.marathon.Docker
-	25, // 10: troupe.marathon.Container.volumes:type_name -> troupe.marathon.Volume
-	24, // 11: troupe.marathon.Container.port_mappings:type_name -> troupe.marathon.PortMapping
-	18, // 12: troupe.marathon.Container.linux_info:type_name -> troupe.marathon.LinuxInfo
-	19, // 13: troupe.marathon.LinuxInfo.seccomp:type_name -> troupe.marathon.Seccomp
-	20, // 14: troupe.marathon.LinuxInfo.ipc_info:type_name -> troupe.marathon.IpcInfo
-	23, // 15: troupe.marathon.Docker.parameters:type_name -> troupe.marathon.Parameter
-	22, // 16: troupe.marathon.Docker.pull_config:type_name -> troupe.marathon.PullConfig
-	35, // 17: troupe.marathon.Docker.credential:type_name -> google.protobuf.Value
-	24, // 18: troupe.marathon.Docker.port_mappings:type_name -> troupe.marathon.PortMapping
-	34, // 19: troupe.marathon.PortMapping.labels:type_name -> troupe.marathon.PortMapping.LabelsEntry
-	26, // 20: troupe.marathon.Volume.persistent:type_name -> troupe.marathon.PersistentVolume
-	29, // 21: troupe.marathon.Volume.external:type_name -> troupe.marathon.ExternalVolume
-	36, // 22: troupe.marathon.PersistentVolume.constraints:type_name -> google.protobuf.ListValue
-	27, // 23: troupe.marathon.PersistentVolume.backup:type_name -> troupe.marathon.VolumeBackup
-	28, // 24: troupe.marathon.VolumeBackup.keep:type_name -> troupe.marathon.BackupRetention
-	37, // 25: troupe.marathon.ExternalVolume.options:type_name -> google.protobuf.Struct
-	31, // 26: troupe.marathon.HealthCheck.command:type_name -> troupe.marathon.Command
+	22, // 9: troupe.marathon.Container.docker:type_name -> troupe.marathon.Docker
+	26, // 10: troupe.marathon.Container.volumes:type_name -> troupe.marathon.Volume
+	25, // 11: troupe.marathon.Container.port_mappings:type_name -> troupe.marathon.PortMapping
+	19, // 12: troupe.marathon.Container.linux_info:type_name -> troupe.marathon.LinuxInfo
+	20, // 13: troupe.marathon.LinuxInfo.seccomp:type_name -> troupe.marathon.Seccomp
+	21, // 14: troupe.marathon.LinuxInfo.ipc_info:type_name -> troupe.marathon.IpcInfo
+	24, // 15: troupe.marathon.Docker.parameters:type_name -> troupe.marathon.Parameter
+	23, // 16: troupe.marathon.Docker.pull_config:type_name -> troupe.marathon.PullConfig
+	36, // 17: troupe.marathon.Docker.credential:type_name -> google.protobuf.Value
+	25, // 18: troupe.marathon.Docker.port_mappings:type_name -> troupe.marathon.PortMapping
+	35, // 19: troupe.marathon.PortMapping.labels:type_name -> troupe.marathon.PortMapping.LabelsEntry
+	27, // 20: troupe.marathon.Volume.persistent:type_name -> troupe.marathon.PersistentVolume
+	30, // 21: troupe.marathon.Volume.external:type_name -> troupe.marathon.ExternalVolume
+	37, // 22: troupe.marathon.PersistentVolume.constraints:type_name -> google.protobuf.ListValue
+	28, // 23: troupe.marathon.PersistentVolume.backup:type_name -> troupe.marathon.VolumeBackup
+	29, // 24: troupe.marathon.VolumeBackup.keep:type_name -> troupe.marathon.BackupRetention
+	38, // 25: troupe.marathon.ExternalVolume.options:type_name -> google.protobuf.Struct
+	32, // 26: troupe.marathon.HealthCheck.command:type_name -> troupe.marathon.Command
 	27, // [27:27] is the sub-list for method output_type
 	27, // [27:27] is the sub-list for method input_type
 	27, // [27:27] is the sub-list for extension type_name
@@ -2729,7 +2817,7 @@ func file_marathon_parts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_parts_proto_rawDesc), len(file_marathon_parts_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

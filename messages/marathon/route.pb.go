@@ -126,7 +126,7 @@ func (x TendCertificate_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TendCertificate_Step.Descriptor instead.
 func (TendCertificate_Step) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{17, 0}
+	return file_marathon_route_proto_rawDescGZIP(), []int{18, 0}
 }
 
 // A balancer confirms the routes that it uses, and requests later changes. Response: RoutesFetched, as soon as there is
@@ -157,7 +157,9 @@ type FetchRoutes struct {
 	// IDs of the apps with Route.failing whose requests succeed again.
 	Recovered []string `protobuf:"bytes,13,rep,name=recovered" json:"recovered,omitempty"`
 	// Addresses of instances that have failed nearly all requests for at least a minute.
-	Failing       []string `protobuf:"bytes,20,rep,name=failing" json:"failing,omitempty"`
+	Failing []string `protobuf:"bytes,20,rep,name=failing" json:"failing,omitempty"`
+	// IDs of the apps that have exceeded their share of the balancer within the last minute.
+	Limited       []string `protobuf:"bytes,30,rep,name=limited" json:"limited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,6 +288,13 @@ func (x *FetchRoutes) GetRecovered() []string {
 func (x *FetchRoutes) GetFailing() []string {
 	if x != nil {
 		return x.Failing
+	}
+	return nil
+}
+
+func (x *FetchRoutes) GetLimited() []string {
+	if x != nil {
+		return x.Limited
 	}
 	return nil
 }
@@ -477,7 +486,10 @@ type Balancer struct {
 	// The balancer is HAProxy, which takes only certificates from the routes.
 	Haproxy bool `protobuf:"varint,5,opt,name=haproxy" json:"haproxy,omitempty"`
 	// The balancer is a task or a part of a local cluster. It may return on another host, so Marathon doesn't miss it.
-	Transient     bool `protobuf:"varint,8,opt,name=transient" json:"transient,omitempty"`
+	Transient bool `protobuf:"varint,8,opt,name=transient" json:"transient,omitempty"`
+	// The TCP ports of apps that it has opened, and those that another program has.
+	TcpPorts      []int32 `protobuf:"varint,30,rep,packed,name=tcp_ports,json=tcpPorts" json:"tcp_ports,omitempty"`
+	OccupiedPorts []int32 `protobuf:"varint,31,rep,packed,name=occupied_ports,json=occupiedPorts" json:"occupied_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -552,6 +564,20 @@ func (x *Balancer) GetTransient() bool {
 		return x.Transient
 	}
 	return false
+}
+
+func (x *Balancer) GetTcpPorts() []int32 {
+	if x != nil {
+		return x.TcpPorts
+	}
+	return nil
+}
+
+func (x *Balancer) GetOccupiedPorts() []int32 {
+	if x != nil {
+		return x.OccupiedPorts
+	}
+	return nil
 }
 
 // Stored state of a balancer that Marathon expects. Times are seconds since 1970; 0: the condition doesn't hold.
@@ -952,7 +978,9 @@ type Route struct {
 	// The version of the canaries that get requests; empty: there are none.
 	Canary string `protobuf:"bytes,4,opt,name=canary" json:"canary,omitempty"`
 	// A balancer has reported that nearly all requests fail, and none has reported a recovery.
-	Failing       bool `protobuf:"varint,5,opt,name=failing" json:"failing,omitempty"`
+	Failing bool `protobuf:"varint,5,opt,name=failing" json:"failing,omitempty"`
+	// The TCP ports, whose names have the form :8883, and the domains that only provide their certificate.
+	TcpDomains    []*Domain `protobuf:"bytes,30,rep,name=tcp_domains,json=tcpDomains" json:"tcp_domains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1022,6 +1050,13 @@ func (x *Route) GetFailing() bool {
 	return false
 }
 
+func (x *Route) GetTcpDomains() []*Domain {
+	if x != nil {
+		return x.TcpDomains
+	}
+	return nil
+}
+
 type Domain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
@@ -1044,7 +1079,9 @@ type Domain struct {
 	// The networks of allowed clients, separated by commas; empty: all.
 	Allow string `protobuf:"bytes,11,opt,name=allow" json:"allow,omitempty"`
 	// The version of each backend's configuration.
-	Versions      []string `protobuf:"bytes,12,rep,name=versions" json:"versions,omitempty"`
+	Versions []string `protobuf:"bytes,12,rep,name=versions" json:"versions,omitempty"`
+	// Set for a TCP port.
+	Tcp           *TcpListener `protobuf:"bytes,30,opt,name=tcp" json:"tcp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1163,6 +1200,83 @@ func (x *Domain) GetVersions() []string {
 	return nil
 }
 
+func (x *Domain) GetTcp() *TcpListener {
+	if x != nil {
+		return x.Tcp
+	}
+	return nil
+}
+
+type TcpListener struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Port  int32                  `protobuf:"varint,1,opt,name=port" json:"port,omitempty"`
+	// The balancer accepts TLS, with the certificates of the route's domains.
+	Tls           bool `protobuf:"varint,2,opt,name=tls" json:"tls,omitempty"`
+	ProxyProtocol bool `protobuf:"varint,3,opt,name=proxy_protocol,json=proxyProtocol" json:"proxy_protocol,omitempty"`
+	// Connections end when their instance leaves the route, as a former primary does.
+	Exclusive     bool `protobuf:"varint,4,opt,name=exclusive" json:"exclusive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TcpListener) Reset() {
+	*x = TcpListener{}
+	mi := &file_marathon_route_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TcpListener) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TcpListener) ProtoMessage() {}
+
+func (x *TcpListener) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TcpListener.ProtoReflect.Descriptor instead.
+func (*TcpListener) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *TcpListener) GetPort() int32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *TcpListener) GetTls() bool {
+	if x != nil {
+		return x.Tls
+	}
+	return false
+}
+
+func (x *TcpListener) GetProxyProtocol() bool {
+	if x != nil {
+		return x.ProxyProtocol
+	}
+	return false
+}
+
+func (x *TcpListener) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
+}
+
 // Asks for an app that may use a secret, and names it for its passwords. Response: PasswordsFound.
 type FindPasswords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1173,7 +1287,7 @@ type FindPasswords struct {
 
 func (x *FindPasswords) Reset() {
 	*x = FindPasswords{}
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1185,7 +1299,7 @@ func (x *FindPasswords) String() string {
 func (*FindPasswords) ProtoMessage() {}
 
 func (x *FindPasswords) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1198,7 +1312,7 @@ func (x *FindPasswords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindPasswords.ProtoReflect.Descriptor instead.
 func (*FindPasswords) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{11}
+	return file_marathon_route_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FindPasswords) GetSecret() string {
@@ -1218,7 +1332,7 @@ type PasswordsFound struct {
 
 func (x *PasswordsFound) Reset() {
 	*x = PasswordsFound{}
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1344,7 @@ func (x *PasswordsFound) String() string {
 func (*PasswordsFound) ProtoMessage() {}
 
 func (x *PasswordsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1357,7 @@ func (x *PasswordsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordsFound.ProtoReflect.Descriptor instead.
 func (*PasswordsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{12}
+	return file_marathon_route_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PasswordsFound) GetGroup() string {
@@ -1270,7 +1384,7 @@ type RoutesDue struct {
 
 func (x *RoutesDue) Reset() {
 	*x = RoutesDue{}
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1282,7 +1396,7 @@ func (x *RoutesDue) String() string {
 func (*RoutesDue) ProtoMessage() {}
 
 func (x *RoutesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1295,7 +1409,7 @@ func (x *RoutesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutesDue.ProtoReflect.Descriptor instead.
 func (*RoutesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{13}
+	return file_marathon_route_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RoutesDue) GetBalancer() string {
@@ -1314,7 +1428,7 @@ type WithdrawalsDue struct {
 
 func (x *WithdrawalsDue) Reset() {
 	*x = WithdrawalsDue{}
-	mi := &file_marathon_route_proto_msgTypes[14]
+	mi := &file_marathon_route_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1440,7 @@ func (x *WithdrawalsDue) String() string {
 func (*WithdrawalsDue) ProtoMessage() {}
 
 func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[14]
+	mi := &file_marathon_route_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1453,7 @@ func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawalsDue.ProtoReflect.Descriptor instead.
 func (*WithdrawalsDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{14}
+	return file_marathon_route_proto_rawDescGZIP(), []int{15}
 }
 
 // Names the certificate of a domain.
@@ -1354,7 +1468,7 @@ type CertificateName struct {
 
 func (x *CertificateName) Reset() {
 	*x = CertificateName{}
-	mi := &file_marathon_route_proto_msgTypes[15]
+	mi := &file_marathon_route_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1480,7 @@ func (x *CertificateName) String() string {
 func (*CertificateName) ProtoMessage() {}
 
 func (x *CertificateName) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[15]
+	mi := &file_marathon_route_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1493,7 @@ func (x *CertificateName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateName.ProtoReflect.Descriptor instead.
 func (*CertificateName) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{15}
+	return file_marathon_route_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CertificateName) GetDomain() string {
@@ -1406,7 +1520,7 @@ type FindCertificate struct {
 
 func (x *FindCertificate) Reset() {
 	*x = FindCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[16]
+	mi := &file_marathon_route_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1532,7 @@ func (x *FindCertificate) String() string {
 func (*FindCertificate) ProtoMessage() {}
 
 func (x *FindCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[16]
+	mi := &file_marathon_route_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1545,7 @@ func (x *FindCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCertificate.ProtoReflect.Descriptor instead.
 func (*FindCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{16}
+	return file_marathon_route_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FindCertificate) GetDomain() string {
@@ -1458,7 +1572,7 @@ type TendCertificate struct {
 
 func (x *TendCertificate) Reset() {
 	*x = TendCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[17]
+	mi := &file_marathon_route_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1584,7 @@ func (x *TendCertificate) String() string {
 func (*TendCertificate) ProtoMessage() {}
 
 func (x *TendCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[17]
+	mi := &file_marathon_route_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1597,7 @@ func (x *TendCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendCertificate.ProtoReflect.Descriptor instead.
 func (*TendCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{17}
+	return file_marathon_route_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TendCertificate) GetName() *CertificateName {
@@ -1551,7 +1665,7 @@ type CertificateTended struct {
 
 func (x *CertificateTended) Reset() {
 	*x = CertificateTended{}
-	mi := &file_marathon_route_proto_msgTypes[18]
+	mi := &file_marathon_route_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1677,7 @@ func (x *CertificateTended) String() string {
 func (*CertificateTended) ProtoMessage() {}
 
 func (x *CertificateTended) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[18]
+	mi := &file_marathon_route_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1690,7 @@ func (x *CertificateTended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateTended.ProtoReflect.Descriptor instead.
 func (*CertificateTended) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{18}
+	return file_marathon_route_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CertificateTended) GetName() *CertificateName {
@@ -1690,7 +1804,7 @@ type OrderFailure struct {
 
 func (x *OrderFailure) Reset() {
 	*x = OrderFailure{}
-	mi := &file_marathon_route_proto_msgTypes[19]
+	mi := &file_marathon_route_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1816,7 @@ func (x *OrderFailure) String() string {
 func (*OrderFailure) ProtoMessage() {}
 
 func (x *OrderFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[19]
+	mi := &file_marathon_route_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1829,7 @@ func (x *OrderFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderFailure.ProtoReflect.Descriptor instead.
 func (*OrderFailure) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{19}
+	return file_marathon_route_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *OrderFailure) GetTime() *timestamppb.Timestamp {
@@ -1789,7 +1903,7 @@ type DomainStatus struct {
 
 func (x *DomainStatus) Reset() {
 	*x = DomainStatus{}
-	mi := &file_marathon_route_proto_msgTypes[20]
+	mi := &file_marathon_route_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1915,7 @@ func (x *DomainStatus) String() string {
 func (*DomainStatus) ProtoMessage() {}
 
 func (x *DomainStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[20]
+	mi := &file_marathon_route_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1928,7 @@ func (x *DomainStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainStatus.ProtoReflect.Descriptor instead.
 func (*DomainStatus) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{20}
+	return file_marathon_route_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DomainStatus) GetName() string {
@@ -1886,7 +2000,7 @@ type DomainProblem struct {
 
 func (x *DomainProblem) Reset() {
 	*x = DomainProblem{}
-	mi := &file_marathon_route_proto_msgTypes[21]
+	mi := &file_marathon_route_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +2012,7 @@ func (x *DomainProblem) String() string {
 func (*DomainProblem) ProtoMessage() {}
 
 func (x *DomainProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[21]
+	mi := &file_marathon_route_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +2025,7 @@ func (x *DomainProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainProblem.ProtoReflect.Descriptor instead.
 func (*DomainProblem) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{21}
+	return file_marathon_route_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DomainProblem) GetCause() string {
@@ -1946,7 +2060,7 @@ var File_marathon_route_proto protoreflect.FileDescriptor
 
 const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12local/rights.proto\x1a\x15trouble/trouble.proto\"\xdf\x03\n" +
+	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12local/rights.proto\x1a\x15trouble/trouble.proto\"\xf9\x03\n" +
 	"\vFetchRoutes\x125\n" +
 	"\bbalancer\x18\x01 \x01(\v2\x19.troupe.marathon.BalancerR\bbalancer\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\tR\x04term\x12\x16\n" +
@@ -1962,7 +2076,8 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\atraffic\x18\v \x03(\v2\x1e.troupe.marathon.TrafficCountsR\atraffic\x12\x12\n" +
 	"\x04kept\x18\f \x03(\tR\x04kept\x12\x1c\n" +
 	"\trecovered\x18\r \x03(\tR\trecovered\x12\x18\n" +
-	"\afailing\x18\x14 \x03(\tR\afailing\"\x8e\x01\n" +
+	"\afailing\x18\x14 \x03(\tR\afailing\x12\x18\n" +
+	"\alimited\x18\x1e \x03(\tR\alimited\"\x8e\x01\n" +
 	"\rTrafficCounts\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\tR\x06canary\x12\x18\n" +
@@ -1977,7 +2092,7 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\rmedian_millis\x18\x05 \x01(\x01R\fmedianMillis\x12\x1d\n" +
 	"\n" +
 	"p95_millis\x18\x06 \x01(\x01R\tp95Millis\x12\x18\n" +
-	"\afailing\x18\a \x01(\bR\afailing\"\xb2\x01\n" +
+	"\afailing\x18\a \x01(\bR\afailing\"\xf6\x01\n" +
 	"\bBalancer\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +
@@ -1985,7 +2100,9 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
 	"https_port\x18\x04 \x01(\x05R\thttpsPort\x12\x18\n" +
 	"\ahaproxy\x18\x05 \x01(\bR\ahaproxy\x12\x1c\n" +
-	"\ttransient\x18\b \x01(\bR\ttransientJ\x04\b\x06\x10\aJ\x04\b\a\x10\b\"\xb8\x03\n" +
+	"\ttransient\x18\b \x01(\bR\ttransient\x12\x1b\n" +
+	"\ttcp_ports\x18\x1e \x03(\x05R\btcpPorts\x12%\n" +
+	"\x0eoccupied_ports\x18\x1f \x03(\x05R\roccupiedPortsJ\x04\b\x06\x10\aJ\x04\b\a\x10\b\"\xb8\x03\n" +
 	"\x0eBalancerRecord\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2018,13 +2135,15 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06routes\x18\x04 \x03(\v2\x16.troupe.marathon.RouteR\x06routes\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\"\xc7\x01\n" +
+	"thumbprint\"\x81\x02\n" +
 	"\x05Route\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x121\n" +
 	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\x12B\n" +
 	"\x10extended_domains\x18\x03 \x03(\v2\x17.troupe.marathon.DomainR\x0fextendedDomains\x12\x16\n" +
 	"\x06canary\x18\x04 \x01(\tR\x06canary\x12\x18\n" +
-	"\afailing\x18\x05 \x01(\bR\afailing\"\x82\x03\n" +
+	"\afailing\x18\x05 \x01(\bR\afailing\x128\n" +
+	"\vtcp_domains\x18\x1e \x03(\v2\x17.troupe.marathon.DomainR\n" +
+	"tcpDomains\"\xb2\x03\n" +
 	"\x06Domain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbackends\x18\x02 \x03(\tR\bbackends\x126\n" +
@@ -2039,11 +2158,17 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\bpassword\x18\n" +
 	" \x01(\tR\bpassword\x12\x14\n" +
 	"\x05allow\x18\v \x01(\tR\x05allow\x12\x1a\n" +
-	"\bversions\x18\f \x03(\tR\bversions\"%\n" +
+	"\bversions\x18\f \x03(\tR\bversions\x12.\n" +
+	"\x03tcp\x18\x1e \x01(\v2\x1c.troupe.marathon.TcpListenerR\x03tcp\"%\n" +
 	"\x06Source\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04ACME\x10\x01\x12\a\n" +
-	"\x03OWN\x10\x02\"'\n" +
+	"\x03OWN\x10\x02\"x\n" +
+	"\vTcpListener\x12\x12\n" +
+	"\x04port\x18\x01 \x01(\x05R\x04port\x12\x10\n" +
+	"\x03tls\x18\x02 \x01(\bR\x03tls\x12%\n" +
+	"\x0eproxy_protocol\x18\x03 \x01(\bR\rproxyProtocol\x12\x1c\n" +
+	"\texclusive\x18\x04 \x01(\bR\texclusive\"'\n" +
 	"\rFindPasswords\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\"B\n" +
 	"\x0ePasswordsFound\x12\x14\n" +
@@ -2126,7 +2251,7 @@ func file_marathon_route_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_route_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_marathon_route_proto_goTypes = []any{
 	(Domain_Source)(0),            // 0: troupe.marathon.Domain.Source
 	(TendCertificate_Step)(0),     // 1: troupe.marathon.TendCertificate.Step
@@ -2141,49 +2266,52 @@ var file_marathon_route_proto_goTypes = []any{
 	(*RoutesFetched)(nil),         // 10: troupe.marathon.RoutesFetched
 	(*Route)(nil),                 // 11: troupe.marathon.Route
 	(*Domain)(nil),                // 12: troupe.marathon.Domain
-	(*FindPasswords)(nil),         // 13: troupe.marathon.FindPasswords
-	(*PasswordsFound)(nil),        // 14: troupe.marathon.PasswordsFound
-	(*RoutesDue)(nil),             // 15: troupe.marathon.RoutesDue
-	(*WithdrawalsDue)(nil),        // 16: troupe.marathon.WithdrawalsDue
-	(*CertificateName)(nil),       // 17: troupe.marathon.CertificateName
-	(*FindCertificate)(nil),       // 18: troupe.marathon.FindCertificate
-	(*TendCertificate)(nil),       // 19: troupe.marathon.TendCertificate
-	(*CertificateTended)(nil),     // 20: troupe.marathon.CertificateTended
-	(*OrderFailure)(nil),          // 21: troupe.marathon.OrderFailure
-	(*DomainStatus)(nil),          // 22: troupe.marathon.DomainStatus
-	(*DomainProblem)(nil),         // 23: troupe.marathon.DomainProblem
-	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
-	(*trouble.Trouble)(nil),       // 25: troupe.trouble.Trouble
-	(*local.Caller)(nil),          // 26: troupe.local.Caller
-	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
+	(*TcpListener)(nil),           // 13: troupe.marathon.TcpListener
+	(*FindPasswords)(nil),         // 14: troupe.marathon.FindPasswords
+	(*PasswordsFound)(nil),        // 15: troupe.marathon.PasswordsFound
+	(*RoutesDue)(nil),             // 16: troupe.marathon.RoutesDue
+	(*WithdrawalsDue)(nil),        // 17: troupe.marathon.WithdrawalsDue
+	(*CertificateName)(nil),       // 18: troupe.marathon.CertificateName
+	(*FindCertificate)(nil),       // 19: troupe.marathon.FindCertificate
+	(*TendCertificate)(nil),       // 20: troupe.marathon.TendCertificate
+	(*CertificateTended)(nil),     // 21: troupe.marathon.CertificateTended
+	(*OrderFailure)(nil),          // 22: troupe.marathon.OrderFailure
+	(*DomainStatus)(nil),          // 23: troupe.marathon.DomainStatus
+	(*DomainProblem)(nil),         // 24: troupe.marathon.DomainProblem
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(*trouble.Trouble)(nil),       // 26: troupe.trouble.Trouble
+	(*local.Caller)(nil),          // 27: troupe.local.Caller
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
 }
 var file_marathon_route_proto_depIdxs = []int32{
 	5,  // 0: troupe.marathon.FetchRoutes.balancer:type_name -> troupe.marathon.Balancer
-	24, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
+	25, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
 	3,  // 2: troupe.marathon.FetchRoutes.traffic:type_name -> troupe.marathon.TrafficCounts
-	25, // 3: troupe.marathon.ProblemRecord.trouble:type_name -> troupe.trouble.Trouble
-	26, // 4: troupe.marathon.ForgetBalancers.caller:type_name -> troupe.local.Caller
+	26, // 3: troupe.marathon.ProblemRecord.trouble:type_name -> troupe.trouble.Trouble
+	27, // 4: troupe.marathon.ForgetBalancers.caller:type_name -> troupe.local.Caller
 	11, // 5: troupe.marathon.RoutesFetched.routes:type_name -> troupe.marathon.Route
 	12, // 6: troupe.marathon.Route.domains:type_name -> troupe.marathon.Domain
 	12, // 7: troupe.marathon.Route.extended_domains:type_name -> troupe.marathon.Domain
-	0,  // 8: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
-	17, // 9: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
-	1,  // 10: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
-	17, // 11: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
-	27, // 12: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
-	27, // 13: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
-	21, // 14: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
-	27, // 15: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
-	24, // 16: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
-	27, // 17: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
-	27, // 18: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
-	23, // 19: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
-	12, // 20: troupe.marathon.DomainStatus.routes:type_name -> troupe.marathon.Domain
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	12, // 8: troupe.marathon.Route.tcp_domains:type_name -> troupe.marathon.Domain
+	0,  // 9: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
+	13, // 10: troupe.marathon.Domain.tcp:type_name -> troupe.marathon.TcpListener
+	18, // 11: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
+	1,  // 12: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
+	18, // 13: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
+	28, // 14: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
+	28, // 15: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
+	22, // 16: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
+	28, // 17: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
+	25, // 18: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
+	28, // 19: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
+	28, // 20: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
+	24, // 21: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
+	12, // 22: troupe.marathon.DomainStatus.routes:type_name -> troupe.marathon.Domain
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_marathon_route_proto_init() }
@@ -2197,7 +2325,7 @@ func file_marathon_route_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_route_proto_rawDesc), len(file_marathon_route_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

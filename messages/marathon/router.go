@@ -32,14 +32,19 @@ type Match[Site any] struct {
 	Ambiguous bool
 }
 
-// Add sets the site for the name and path of a Domain.
-func (r *Router[Site]) Add(name, path string, site Site) {
+// AddName makes a name known, even if it gets no site.
+func (r *Router[Site]) AddName(name string) {
 	if r.hosts == nil {
 		r.hosts = map[string]*host[Site]{}
 	}
 	if r.hosts[name] == nil {
 		r.hosts[name] = &host[Site]{paths: map[string]prefix[Site]{}}
 	}
+}
+
+// Add sets the site for the name and path of a Domain.
+func (r *Router[Site]) Add(name, path string, site Site) {
+	r.AddName(name)
 	h := r.hosts[name]
 	h.paths[strings.ToLower(path)], h.longest = prefix[Site]{path, site}, max(h.longest, len(path))
 }

@@ -15,7 +15,7 @@ var fieldTable = map[string]string{
 		residency:residency resourceLimits:resources role secrets? taskKillGracePeriodSeconds tty unreachableStrategy
 		upgradeStrategy:upgrade uris user version versionInfo:versionInfo
 		lastTaskFailure:failure readinessCheckResults:readiness tasks:task taskStats tasksStats
-		+ autoscale confined everyAgent memberPolicy members primary priority release`,
+		+ autoscale confined everyAgent memberPolicy members primary priority release tcp?`,
 	"artifact":       `uri cache destPath executable extract`,
 	"check":          `delaySeconds exec:exec http:probe intervalSeconds tcp:probe timeoutSeconds`,
 	"command":        `value + argv?`,

@@ -56,6 +56,14 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		value, _ := strconv.ParseUint(query.Get(name), 10, bits) // The default of each is 0.
 		return value
 	}
+	ports := func(name string) (list []int32) {
+		for _, text := range query[name] {
+			if port, err := strconv.ParseUint(text, 10, 16); err == nil {
+				list = append(list, int32(port))
+			}
+		}
+		return list
+	}
 	g.traffic.Add(g.config.Now(), int64(number("served_until", 63)), parseTraffic(query["served"]))
 	wait, _ := time.ParseDuration(query.Get("wait"))
 	hold, _ := time.ParseDuration(query.Get("hold"))
@@ -63,11 +71,12 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		Balancer: &pb.Balancer{
 			Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16)),
 			Haproxy: flag(r, "haproxy", false), Transient: flag(r, "transient", false),
+			TcpPorts: ports("tcp_port"), OccupiedPorts: ports("occupied_port"),
 		},
 		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"], Traffic: parseTraffic(query["traffic"]),
 		LackingPasswords: query["lacking_passwords"], UnusablePasswords: query["unusable_passwords"], Kept: query["kept"], Recovered: query["recovered"],
-		Failing: query["failing"],
+		Failing: query["failing"], Limited: query["limited"],
 	}
 	due := time.Now().Add(min(wait, heartbeatInterval))
 	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, request)
