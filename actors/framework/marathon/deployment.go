@@ -207,6 +207,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	info.AppliedInstances = c.AppliedInstances()
 	c.After.Version, c.After.VersionInfo = &version, info
 	if definition.ConfigurationOf(c.After) != definition.ConfigurationOf(c.Before) {
+		a.rejectIncomplete()
 		a.record.ByOperation = new(c.HasTroupeDefaults(a.record))
 	}
 	if c.Before == nil {

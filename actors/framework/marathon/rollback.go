@@ -64,14 +64,22 @@ func (a *app) versionsSinceUpdate() (versions []string) {
 
 // rejectCrashing marks the latest versions of an app before a change, if their instances have crashed early.
 func (m *Marathon) rejectCrashing(s *framework.Session, a *app) {
-	if a.earlyCrashes(s).GetCount() < minEarlyCrashes {
-		return
+	if a.earlyCrashes(s).GetCount() >= minEarlyCrashes {
+		a.record.Failed, a.record.Crashed = a.withLatest(a.record.Failed), a.withLatest(a.record.Crashed)
 	}
-	add := func(list []string) []string {
-		list = slices.DeleteFunc(slices.Concat(list, a.versionsSinceUpdate()), func(version string) bool { return a.at(version) == nil })
-		return slices.Compact(slices.Sorted(slices.Values(list)))
+}
+
+// rejectIncomplete marks the latest versions of an app before it gets another configuration, unless their rollout is complete. The
+// deployment that has scaled such an app may have succeeded.
+func (a *app) rejectIncomplete() {
+	if a.record.Rollout != nil && a.phase() != pb.RolloutRecord_COMPLETE {
+		a.record.Failed = a.withLatest(a.record.Failed)
 	}
-	a.record.Failed, a.record.Crashed = add(a.record.Failed), add(a.record.Crashed)
+}
+
+// withLatest adds versionsSinceUpdate to a list of versions, and removes those that the app no longer has.
+func (a *app) withLatest(versions []string) []string {
+	return sortedSet(slices.DeleteFunc(slices.Concat(versions, a.versionsSinceUpdate()), func(version string) bool { return a.at(version) == nil }))
 }
 
 // noteSecretRestart remembers for which secrets a deployment restarts its apps.

@@ -142,7 +142,7 @@ func (e Observed[I]) apply(r *pb.RolloutRecord) {
 	if r.Phase != pb.RolloutRecord_COMPLETE {
 		hasDroppedUnready := r.Reason == pb.RolloutRecord_SCALED_DOWN && Count(r.Held)+ready == app.Wanted &&
 			!slices.ContainsFunc(app.Instances, isUnready)
-		lacksNothing := hasDroppedUnready || e.Updated && !app.Elastic
+		lacksNothing := hasDroppedUnready || hasLostUnready(r, app, ready) || e.Updated && !app.Elastic
 		if working > int(r.Ready) || working > 0 && lacksNothing {
 			enter(r, pb.RolloutRecord_PROGRESSING)
 		}
@@ -168,6 +168,15 @@ func (e Observed[I]) apply(r *pb.RolloutRecord) {
 			r.Stable = proto.CloneOf(r.Target)
 		}
 	}
+}
+
+// hasLostUnready reports whether the hosts on which a rollout has failed are gone, so that each remaining slot of the target is ready.
+func hasLostUnready[I Instance](r *pb.RolloutRecord, app App[I], ready int) bool {
+	if !app.Elastic || !IsFrozen(r) {
+		return false
+	}
+	advanced := slices.DeleteFunc(slices.Clone(app.Names), func(name string) bool { return find(r.Held, name, "") != nil })
+	return ready >= len(advanced)
 }
 
 // Advanced means that one held slot gets the target, because its instance is being stopped, or it has none.

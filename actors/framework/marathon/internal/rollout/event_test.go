@@ -44,3 +44,26 @@ func TestPromotionWithMissingInstance(t *testing.T) {
 		}
 	}
 }
+
+// An update of an app on every agent has failed on the host b, which is then removed. It continues if the target works elsewhere.
+func TestFailedHostDisappears(t *testing.T) {
+	stable, target := &pb.AppVersion{Version: "1", Configuration: "1"}, &pb.AppVersion{Version: "2", Configuration: "2"}
+	old, updated := fixedInstance{Slot: "c", Configuration: "1", Ready: true}, fixedInstance{Slot: "a", Configuration: "2", Ready: true}
+	for _, test := range []struct {
+		names     []string
+		instances []fixedInstance
+		want      pb.RolloutRecord_Phase
+	}{
+		{[]string{"a", "b", "c"}, []fixedInstance{updated, old}, pb.RolloutRecord_FAILED},
+		{[]string{"a", "c"}, []fixedInstance{updated, old}, pb.RolloutRecord_PROGRESSING},
+		{[]string{"c"}, []fixedInstance{old}, pb.RolloutRecord_FAILED},
+	} {
+		r := &pb.RolloutRecord{Stable: stable, Target: target, Phase: pb.RolloutRecord_PROGRESSING, Advanced: []string{"a", "b"}}
+		hold(r, "c", stable, 1)
+		Handle(r, TimedOut{AwaitsTarget: true, Ready: 1})
+		app := App[fixedInstance]{Instances: test.instances, Wanted: len(test.names), Named: true, Elastic: true, Names: test.names}
+		if Handle(r, Observed[fixedInstance]{App: app}); r.Phase != test.want {
+			t.Errorf("hosts %v: got {%v}, want %v", test.names, r, test.want)
+		}
+	}
+}
