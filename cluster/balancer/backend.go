@@ -3,10 +3,12 @@ package balancer
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -23,8 +25,8 @@ const (
 	// connectTimeout allows for one lost packet, and lookupTimeout is added for the first connection to a host name.
 	connectTimeout = 1500 * time.Millisecond
 	lookupTimeout  = 2 * time.Second
-	// silenceTimeout is the time after which a host that doesn't acknowledge data counts as lost.
-	silenceTimeout = 2 * time.Second
+	// New requests avoid a host that has acknowledged nothing for silenceTimeout. Its connections end after lossTimeout.
+	silenceTimeout, lossTimeout = 2 * time.Second, 30 * time.Second
 	// probeInterval is the pause between connection attempts to an instance that is down. Each timeout doubles it, up to
 	// maxProbeInterval, because the instance or its host may be overloaded.
 	probeInterval, maxProbeInterval = 250 * time.Millisecond, 8 * time.Second
@@ -41,8 +43,8 @@ const (
 	maxResponseHeader  = 256 << 10
 )
 
-// keepAlive detects within four seconds that a host is lost while a request waits for its response.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 2}
+// keepAlive shows within four seconds that a host is silent while a request waits for its response. closeSilent ends the connection.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 100}
 
 // backend is the port of an instance.
 type backend struct {
@@ -57,15 +59,15 @@ type backend struct {
 	// resolved is the address of the first connection. An instance never moves, so it doesn't depend on DNS afterwards.
 	resolved atomic.Pointer[string]
 
-	connections sync.Map // of *backendConnection
+	connections *sync.Map // see Proxy
 
 	mu     sync.Mutex
 	idle   []*connection // the oldest first
 	outage outage
 }
 
-func newBackend(address string, log zerolog.Logger) *backend {
-	b := &backend{address: address, log: log}
+func newBackend(address string, connections *sync.Map, log zerolog.Logger) *backend {
+	b := &backend{address: address, connections: connections, log: log}
 	if _, err := netip.ParseAddrPort(address); err == nil {
 		b.resolved.Store(&address)
 	}
@@ -193,6 +195,8 @@ type backendConnection struct {
 	*net.TCPConn
 	backend *backend
 	raw     syscall.RawConn
+	// repeatableAt is set while a request waits for its response, and another instance of this site may get it instead.
+	repeatableAt atomic.Pointer[siteKey]
 }
 
 // Close implements net.Conn.
@@ -201,38 +205,60 @@ func (c *backendConnection) Close() error {
 	return c.TCPConn.Close()
 }
 
-// isSilent reports whether the host doesn't acknowledge sent data. The kernel would retry for 15 minutes. Its own limit,
-// TCP_USER_TIMEOUT, would also end an upload to an instance that only pauses reading.
-func (c *backendConnection) isSilent() (silent bool) {
+// silence returns for how long the host hasn't acknowledged data or probes; 0 if it does. The kernel would retry for 15 minutes. Its own
+// limit, TCP_USER_TIMEOUT, would also end an upload to an instance that only pauses reading.
+func (c *backendConnection) silence() (length time.Duration) {
 	c.raw.Control(func(socket uintptr) {
 		info, err := unix.GetsockoptTCPInfo(int(socket), unix.IPPROTO_TCP, unix.TCP_INFO)
-		silent = err == nil && info.Retransmits >= 3 && time.Duration(info.Last_ack_recv)*time.Millisecond >= silenceTimeout
+		if err == nil && (info.Retransmits >= 3 || info.Probes >= 2) {
+			length = time.Duration(info.Last_ack_recv) * time.Millisecond
+		}
 	})
-	return silent
+	return length
 }
 
 var errSilent = errors.New("its host doesn't acknowledge data")
 
-// closeSilent closes idle connections, and those to lost hosts, until ctx ends. Their requests go to other instances.
+// closeSilent closes idle connections, and those to lost hosts, until ctx ends.
 func (p *Proxy) closeSilent(ctx context.Context) {
 	for interval := silenceTimeout; sleep.UntilNext(ctx, interval); {
 		interval = silenceTimeout // A connection that doesn't exist yet can't be silent earlier.
-		var all []*backend
 		p.mu.Lock()
-		for _, b := range p.backends {
-			all = append(all, b)
-		}
+		all := slices.Collect(maps.Values(p.backends))
 		p.mu.Unlock()
 		for _, b := range all {
 			b.closeIdle(backendIdleTimeout)
-			for key := range b.connections.Range {
-				interval = silenceTimeout / 4
-				if conn := key.(*backendConnection); conn.isSilent() {
-					b.markDown(errSilent)
-					conn.SetLinger(0) // If the host returns, it must not receive a request that another instance has processed.
-					conn.Close()
-				}
+		}
+		silent := map[*backendConnection]time.Duration{}
+		for key := range p.connections.Range {
+			interval = silenceTimeout / 4
+			conn := key.(*backendConnection)
+			if length := conn.silence(); length >= silenceTimeout {
+				silent[conn] = length
+				conn.backend.markDown(errSilent)
+			}
+		}
+		for conn, length := range silent {
+			// Marathon removes an instance from the routes when the cluster has given up its host.
+			if length >= p.loss || conn.backend.retired.Load() || p.canRepeat(conn) {
+				conn.abort()
 			}
 		}
 	}
+}
+
+// canRepeat reports whether the request on a connection can go to an instance that responds.
+func (p *Proxy) canRepeat(conn *backendConnection) bool {
+	key := conn.repeatableAt.Load()
+	if key == nil {
+		return false
+	}
+	to := p.table.Load().sites[*key]
+	return to != nil && slices.ContainsFunc(to.members, func(m member) bool { return !m.down.Load() })
+}
+
+// abort discards unsent data. If the host returns, it must not receive a request that another instance has processed.
+func (c *backendConnection) abort() {
+	c.SetLinger(0)
+	c.Close()
 }

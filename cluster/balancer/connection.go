@@ -58,6 +58,10 @@ func (c *connection) isQuiet() (quiet bool) {
 // roundTrip sends a request, passes on interim responses, and returns the final one. finish must follow.
 func (c *connection) roundTrip(x *exchange) (*http.Response, error) {
 	c.stopWatching, c.uploaded = context.AfterFunc(x.request.Context(), func() { c.Close() }), nil
+	if x.isRepeatable() {
+		c.repeatableAt.Store(&x.site)
+		defer c.repeatableAt.Store(nil)
+	}
 	x.writeHead(c.writer)
 	c.writer.Write(x.content)
 	unsent := c.writer.Flush() // An instance can respond before it has read everything.

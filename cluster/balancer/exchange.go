@@ -44,14 +44,15 @@ type exchange struct {
 
 // forward passes a request to an instance.
 func (p *Proxy) forward(w *outcome, r *http.Request, to *site, passed []*rules) {
-	share := shareOf(w.client.address)
-	if !p.requests.acquire(share) {
-		p.metrics.refusedRequests.Inc()
+	if !p.acquire(to.app, w.client.address, w.began) {
+		if r.ProtoMajor == 1 { // The connection would take the place that the request didn't get.
+			w.Header().Set("Connection", "close")
+		}
 		w.Header().Set("Retry-After", "1")
 		p.respond(w, http.StatusServiceUnavailable, "too many requests in progress")
 		return
 	}
-	defer p.requests.release(share)
+	defer p.release(to.app, w.client.address)
 	x := &exchange{outcome: w, proxy: p, control: http.NewResponseController(w.ResponseWriter), request: r, site: to.siteKey, app: to.app, passed: passed}
 	defer x.end()
 	delete(w.Header(), "Connection") // An upgrade and interim responses keep the connection.
@@ -126,9 +127,7 @@ func (x *exchange) send() (*http.Response, error) {
 			return response, nil
 		}
 		x.disconnect()
-		if x.release(); errors.Is(err, syscall.ETIMEDOUT) {
-			b.markDown(err)
-		}
+		x.release()
 		if errors.Is(err, syscall.ENETUNREACH) && !x.body.isStarted() && time.Since(x.began) < routeWait && sleep.For(ctx, routeWait/100) {
 			continue
 		}

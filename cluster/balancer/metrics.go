@@ -18,7 +18,7 @@ type metrics struct {
 	versionRequests, versionErrors                *prometheus.CounterVec
 	versionLatency                                *prometheus.HistogramVec
 	unrouted, refusedRequests, refusedConnections prometheus.Counter
-	droppedLines                                  prometheus.Counter
+	refusedShares, droppedLines                   prometheus.Counter
 	apps                                          map[string]*appMetrics
 }
 
@@ -46,6 +46,7 @@ func newMetrics() *metrics {
 	m.retries = counter("retries_total", "Further attempts after an instance has failed.", "app")
 	refused := counter("refused_total", "Requests and connections that were not passed to an app.", "reason")
 	m.unrouted, m.refusedRequests, m.refusedConnections = refused.WithLabelValues("unknown_domain"), refused.WithLabelValues("request_limit"), refused.WithLabelValues("connection_limit")
+	m.refusedShares = refused.WithLabelValues("app_share")
 	m.droppedLines = counter("access_log_dropped_total", "Lines that couldn't be written to the access log.").WithLabelValues()
 	m.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: metricsPrefix + "request_duration_seconds", Help: "Time until the header of the response."}, []string{"app"})
 	m.versionRequests = counter("version_requests_total", "Attempts at the instances of a version.", "app", "version")

@@ -32,6 +32,7 @@ type Proxy struct {
 	failures zerolog.Logger // drops most lines while many requests fail
 	table    atomic.Pointer[table]
 	requests limiter
+	shares   *shares
 	metrics  *metrics
 	// certified reports whether a domain has a certificate.
 	certified func(domain string) bool
@@ -42,10 +43,13 @@ type Proxy struct {
 	verifier  *verifier
 	accessLog *accessLog // nil: there is none
 	stall     time.Duration
+	loss      time.Duration
 	patience  patience
 	trusted   []netip.Prefix
 	// stopping makes responses close their connections.
 	stopping atomic.Bool
+	// connections contains each open *backendConnection, also those of WebSockets to backends that were released.
+	connections sync.Map
 
 	mu sync.Mutex
 	// backends contains those of the table, and retired ones with requests in progress, by address.
@@ -89,6 +93,7 @@ type member struct {
 // newProxy returns a proxy without routes that processes at most maxRequests at the same time.
 func newProxy(log zerolog.Logger, maxRequests int, certified func(domain string) bool) *Proxy {
 	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, verifier: newVerifier(), stall: stallTimeout, patience: defaultPatience, backends: map[string]*backend{}}
+	p.shares, p.loss = newShares(maxRequests), lossTimeout
 	p.failures = log.Sample(&zerolog.BurstSampler{Burst: failuresLogged, Period: time.Minute})
 	p.table.Store(&table{})
 	return p
@@ -134,7 +139,7 @@ func (p *Proxy) addEntry(to *site, entry *pb.Domain) {
 	to.rules = append(to.rules, own)
 	for n, address := range entry.Backends {
 		if p.backends[address] == nil {
-			p.backends[address] = newBackend(address, p.log)
+			p.backends[address] = newBackend(address, &p.connections, p.log)
 		}
 		m := member{backend: p.backends[address], rules: own}
 		if n < len(entry.Versions) {
@@ -156,6 +161,7 @@ func (p *Proxy) Report(to *pb.FetchRoutes) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	to.Limited = p.shares.limited(time.Now())
 	to.Traffic, to.Recovered = p.metrics.traffic(time.Now())
 	for address, b := range p.backends {
 		switch {

@@ -45,17 +45,24 @@ type fixture struct {
 	plain, secure, stats string
 	tls                  *tls.Config
 	stop                 func()
+	server               *Server
 }
 
 // serve starts a server for the domain shop, with these instances. change can be nil.
 func serve(t *testing.T, change func(*Server), backends ...string) *fixture {
 	t.Helper()
-	pem := pebbletest.SelfSigned(t, time.Now().Add(time.Hour), shop)
-	saved := &Feed{Dir: t.TempDir()}
-	saved.current.Store((&snapshot{}).with(&pb.RoutesFetched{Thumbprint: "print", Routes: []*pb.Route{{AppId: "/shop", Domains: []*pb.Domain{
+	return serveRoutes(t, change, &pb.Route{AppId: "/shop", Domains: []*pb.Domain{
 		{Name: shop, Source: pb.Domain_ACME, Backends: backends}, {Name: "new.example.com", Source: pb.Domain_ACME, Backends: backends},
 		{Name: "shop.localhost", Backends: backends},
-	}}}}))
+	}})
+}
+
+// serveRoutes starts a server that has a certificate for the domain shop.
+func serveRoutes(t *testing.T, change func(*Server), routes ...*pb.Route) *fixture {
+	t.Helper()
+	pem := pebbletest.SelfSigned(t, time.Now().Add(time.Hour), shop)
+	saved := &Feed{Dir: t.TempDir()}
+	saved.current.Store((&snapshot{}).with(&pb.RoutesFetched{Thumbprint: "print", Routes: routes}))
 	saved.certificates.Store(shop, must(parseCertificate(pem)))
 	if err := saved.save(map[string]*certificate{}); err != nil {
 		t.Fatal(err)
@@ -72,7 +79,7 @@ func serve(t *testing.T, change func(*Server), backends ...string) *fixture {
 	ctx, stop := context.WithCancel(t.Context())
 	running.Go(func() { server.Run(ctx) })
 	t.Cleanup(running.Wait)
-	f := &fixture{t, plain.Addr().String(), secure.Addr().String(), stats.Addr().String(), &tls.Config{RootCAs: x509.NewCertPool(), ServerName: shop}, stop}
+	f := &fixture{t, plain.Addr().String(), secure.Addr().String(), stats.Addr().String(), &tls.Config{RootCAs: x509.NewCertPool(), ServerName: shop}, stop, server}
 	f.tls.RootCAs.AppendCertsFromPEM(pem)
 	return f
 }
@@ -119,6 +126,12 @@ func answer(response *http.Response, err error) string {
 		return err.Error()
 	}
 	return strings.Join(strings.Fields(fmt.Sprint(response.StatusCode, " ", response.Header.Get("Location"), " ", string(body))), " ")
+}
+
+func (f *fixture) report() *pb.FetchRoutes {
+	report := &pb.FetchRoutes{}
+	f.server.proxy.Report(report)
+	return report
 }
 
 func (f *fixture) wantMetric(line string) {
@@ -221,6 +234,10 @@ func TestGRPC(t *testing.T) {
 			t.Fatalf("got %v, %v, want %v", got, err, want)
 		}
 		service.Shutdown()
+	}
+	server.Stop()
+	if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
+		t.Errorf("after the instance has stopped: got %v, want Unavailable", err)
 	}
 }
 
@@ -403,6 +420,54 @@ func TestLostHost(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// Requests that can't go to another instance wait while packets are lost. They fail when that lasts, or the instance leaves the routes.
+func TestPacketLoss(t *testing.T) {
+	hosttest.Long(t)
+	t.Parallel()
+	const failed = "502 the app didn't respond"
+	for _, c := range []struct {
+		name, want string
+		loss       time.Duration
+	}{{"returns", "200 late", time.Hour}, {"stays silent", failed, 5 * time.Second}, {"is given up", failed, time.Hour}} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			host, arrived, finish := &switchable{TCPListener: listen(t)}, make(chan struct{}), make(chan struct{})
+			go http.Serve(host, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				arrived <- struct{}{}
+				select {
+				case <-finish:
+					fmt.Fprint(w, "late")
+				case <-t.Context().Done():
+				}
+			}))
+			f, results := serve(t, func(s *Server) { s.loss = c.loss }, host.Addr().String()), make(chan string)
+			for _, method := range []string{"GET", "POST"} {
+				go func() { results <- answer(f.client(1).Do(must(http.NewRequest(method, "https://"+shop, nil)))) }()
+				<-arrived
+			}
+			host.set(false)
+			hosttest.Eventually(t, "new requests should avoid the host", func() error {
+				if len(f.report().Down) == 0 {
+					return errors.New("it isn't down")
+				}
+				return nil
+			})
+			switch c.name {
+			case "returns":
+				close(finish)
+				host.set(true)
+			case "is given up":
+				f.server.proxy.Use(nil, "")
+			}
+			for range 2 {
+				if got := <-results; got != c.want {
+					t.Errorf("got %q, want %q", got, c.want)
+				}
+			}
+		})
+	}
 }
 
 // A removed instance gets no new request, and is reported as busy until its last one has ended.

@@ -17,8 +17,9 @@ import (
 // This file passes the response of an instance to the client.
 
 const (
-	bufferSize     = 32 << 10
-	failuresLogged = 10 // per minute
+	bufferSize      = 32 << 10
+	failuresLogged  = 10 // per minute
+	grpcUnavailable = "14"
 )
 
 var bufferPool = sync.Pool{New: func() any { return new([bufferSize]byte) }}
@@ -88,6 +89,11 @@ func (x *exchange) relay(response *http.Response) {
 		if ended = err == io.EOF; !ended && err != nil {
 			if interrupted = err; !x.hasClientFailed() {
 				x.logFailure(err)
+			}
+			if isGRPC(x.request) { // Clients take a reset stream for INTERNAL, which they don't retry.
+				header.Set(http.TrailerPrefix+"Grpc-Status", grpcUnavailable)
+				header.Set(http.TrailerPrefix+"Grpc-Message", "the connection to the instance has ended")
+				return
 			}
 			abortOn(err)
 		}

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -40,16 +41,15 @@ type Server struct {
 	// AccessLog is the path of a file that gets a line for each request; "-": the standard output; empty: there is none.
 	AccessLog string
 
-	stall time.Duration // replaces stallTimeout in tests
+	stall, loss time.Duration // replace stallTimeout and lossTimeout in tests
+	proxy       *Proxy
 }
 
 // Run serves until ctx ends. It fails only if it can't listen.
 func (s *Server) Run(ctx context.Context) error {
 	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificateFor(domain) != nil })
 	p.trusted, p.users = s.TrustedProxies, s.Feed.users
-	if s.stall > 0 {
-		p.stall = s.stall
-	}
+	s.proxy, p.stall, p.loss = p, cmp.Or(s.stall, p.stall), cmp.Or(s.loss, p.loss)
 	clients := &connections{limiter: limiter{limit: s.MaxConnections}, refused: p.metrics.refusedConnections.Inc, trusted: s.TrustedProxies}
 	p.metrics.gauge("connections", "Open connections of clients.", func() float64 { return float64(clients.count()) })
 	p.metrics.gauge("domains", "Domains with a route.", func() float64 { return float64(len(p.table.Load().sources)) })

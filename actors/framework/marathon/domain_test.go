@@ -26,7 +26,7 @@ import (
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
 //	                      instance on a host as busy or down, or its version as failing.
 //	                      With hanging=HOST, only that instance fails. errors=N and canary-errors=N are those of 20 requests to the
-//	                      versions on the hosts one and two.
+//	                      versions on the hosts one and two. limited=APP has exceeded its share.
 //	ports [refused|silent]
 //	                      sets how the routed ports of instances respond; by default, they accept connections
 //	origin N              prints the origin for the executor's check of the Nth task
@@ -63,6 +63,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
 		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy")}, durationpb.New(time.Minute)
 		next.Recovered = strings.Fields(argument(t, d, "recovered"))
+		next.Limited = strings.Fields(argument(t, d, "limited"))
 		if d.HasArg("closed") {
 			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
 		}

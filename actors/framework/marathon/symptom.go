@@ -320,7 +320,10 @@ func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
 const requestsFailing = "requests_failing"
 
 // unservedCauses are the problems of domains that have no trouble of their own.
-var unservedCauses = []string{notInHAProxy, requestsFailing, ingress.InstanceFailing, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
+var unservedCauses = []string{
+	ingress.RequestsLimited, notInHAProxy, requestsFailing, ingress.InstanceFailing,
+	"domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received",
+}
 
 // unservedDomains reports one domain of each app whose requests have failed for some time.
 func (m *Marathon) unservedDomains(s *framework.Session) (found []*pb.ProblemRecord) {
@@ -364,8 +367,8 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 			}
 			if delay = symptomDelay; problem.Cause == notInHAProxy {
 				delay = haproxyDelay
-			} else if problem.Cause == requestsFailing || problem.Cause == ingress.InstanceFailing {
-				delay = 0 // The balancer has waited.
+			} else if problem.Cause == requestsFailing || problem.Cause == ingress.InstanceFailing || problem.Cause == ingress.RequestsLimited {
+				delay = 0 // The balancer has waited, or already refuses visitors.
 			}
 			worst = &trouble.Trouble{
 				Kind: ingress.KindUnserved, Severity: severity, Reason: problem.Cause, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,

@@ -53,14 +53,19 @@ func (m *Marathon) executorCheckOrigin(i *instance, def *pb.App) string {
 
 func (i *instance) awaitsRoutedPorts() bool { return i.record != nil && i.record.ClosedPort != nil }
 
-// routedPorts returns the addresses at which load balancers reach an instance.
-func (i *instance) routedPorts() (addresses []string) {
-	for _, domain := range visitedDomains(i.routedAs()) {
-		if address := i.backend(domain); address != "" && !slices.Contains(addresses, address) {
-			addresses = append(addresses, address)
+// routedPort returns the first domain of an instance from this index on that leads to another port than the earlier ones, and its address.
+// The address is empty if there is none. Finding an address reads all domains, so doing it for each of them at each check is too slow.
+func (i *instance) routedPort(from int32) (index int32, address string) {
+	domains := visitedDomains(i.routedAs())
+	for n := int(from); n < len(domains); n++ {
+		if slices.ContainsFunc(domains[:n], func(earlier ingress.Domain) bool { return earlier.Port == domains[n].Port }) {
+			continue
+		}
+		if address = i.backend(domains[n]); address != "" {
+			return int32(n), address
 		}
 	}
-	return addresses
+	return 0, ""
 }
 
 func (m *Marathon) routedPortsDue(s *framework.Session, taskID string) {
@@ -74,11 +79,11 @@ func (m *Marathon) routedPortsDue(s *framework.Session, taskID string) {
 	s.After(actors.StartPause(s.Now().Sub(i.started.time()), routedPortInterval), &pb.RoutedPortsDue{TaskId: taskID})
 }
 
-// probeRoutedPort checks the routed port with this index, or ends the wait after the last one.
+// probeRoutedPort checks the next port from the domain with this index on, or ends the wait after the last one.
 func (m *Marathon) probeRoutedPort(s *framework.Session, i *instance, n int32) {
-	if addresses := i.routedPorts(); int(n) < len(addresses) {
+	if n, address := i.routedPort(n); address != "" {
 		i.probe(s, i.routedAs(), &pb.Probe{
-			TaskId: i.taskID, RoutedPort: true, Check: n, Protocol: "TCP", Address: addresses[n], TimeoutSeconds: routedPortTimeout.Seconds(),
+			TaskId: i.taskID, RoutedPort: true, Check: n, Protocol: "TCP", Address: address, TimeoutSeconds: routedPortTimeout.Seconds(),
 		})
 		return
 	}
@@ -90,11 +95,10 @@ func (m *Marathon) probeRoutedPort(s *framework.Session, i *instance, n int32) {
 // processRoutedPort holds an instance back from its first refused connection until it accepts one. Other failures say nothing about the
 // app, because a Marathon on a host without an agent has no route to containers.
 func (m *Marathon) processRoutedPort(s *framework.Session, i *instance, msg *pb.Probed) {
-	addresses := i.routedPorts()
 	switch {
-	case !i.awaitsRoutedPorts() || int(msg.Check) >= len(addresses):
+	case !i.awaitsRoutedPorts():
 	case msg.Refused:
-		if address := addresses[msg.Check]; address != i.record.GetClosedPort() {
+		if _, address := i.routedPort(msg.Check); address != i.record.GetClosedPort() {
 			i.record.ClosedPort = &address
 			m.keepInstance(i)
 		}

@@ -18,6 +18,8 @@ const (
 	minuteFormat  = "2006-01-02 15:04 UTC"
 	// keptCause is the problem of a certificate that works, but isn't from the current ACME server.
 	keptCause = "certificate_kept"
+	// RequestsLimited is the cause for an app that has exceeded its share of a balancer.
+	RequestsLimited = "requests_limited"
 )
 
 // Statuses returns the domains of an app, with the reasons why they don't work. describe names another app.
@@ -111,6 +113,12 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 			found = append(found, &pb.DomainProblem{
 				Cause: "instance_down", Text: "the load balancer on " + host + " can't connect to " + instances,
 				Advice: "Check that the app listens on this port, on all addresses. For an instance without a host port, " + host + " must run an agent.",
+			})
+		}
+		if slices.Contains(b.last.Limited, r.sent.AppId) {
+			found = append(found, &pb.DomainProblem{
+				Cause: RequestsLimited, Text: "the load balancer on " + host + " is nearly full, and refuses requests beyond the app's share",
+				Advice: "If the app hangs, restart it. If it needs more connections, raise max_connections in /etc/troupe/lb.yaml.",
 			})
 		}
 		if slices.Contains(b.last.Lacking, served.Name) {
