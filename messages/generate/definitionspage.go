@@ -7,89 +7,66 @@ import (
 	"strings"
 )
 
-// definitionsPage is the reference of all fields in the schema.
+// definitionsPage is the reference of the fields in the schema, without those of pods and the deprecated ones.
 const definitionsPage = "docs/reference/definitions.md"
 
-const definitionsIntroduction = `# Fields of apps, pods and jobs
+const definitionsIntroduction = `# Fields of apps, jobs and groups
 
 <!-- ` + "`task generate`" + ` makes this page from the comments in messages/marathon and messages/chronos. -->
 
-A definition describes an [app](#app), a [pod](#pod), a [job](#job) or a [group](#group). You can write it as a YAML or JSON file for
-` + "[`troupe apply`](apply.md)" + `, or send it to the API of Marathon or Chronos. A [Compose file](compose.md) is converted to these fields.
+These fields go into [files](apply.md), requests to the [API](api.md), and the [x-troupe](compose.md#the-key-x-troupe) of a Compose service.
+` + "`[]` marks a list. `troupe explain app.cmd` shows the type and the details of a field, and `troupe explain pod` the fields of pods.\n"
 
-To look up a field in the terminal, run ` + "`troupe explain app.cmd`. For completion in an editor, `troupe schema`" + ` prints a JSON Schema.
-`
+var roots = []string{"app", "job", "group"}
 
-// writeDefinitions returns the page: the definitions that people write, each followed by those of its fields.
+// writeDefinitions returns the page, with one table for each kind of definition.
 func writeDefinitions(definitions object) string {
 	var page strings.Builder
 	page.WriteString(definitionsIntroduction)
-	seen := map[string]bool{}
-	var write func(name string)
-	write = func(name string) {
-		definition, _ := definitions[name].(object)
-		if seen[name] || definition == nil || definition["properties"] == nil {
-			return
-		}
-		seen[name] = true
-		fmt.Fprintf(&page, "\n## %s\n\n", name)
-		if about, _ := definition["description"].(string); about != "" {
-			page.WriteString(about + "\n\n")
-		}
-		page.WriteString("| field | type | default | meaning |\n|---|---|---|---|\n")
-		properties := definition["properties"].(object)
-		names := slices.Sorted(maps.Keys(properties))
-		var below []string
-		for _, field := range names {
-			property := properties[field].(object)
-			kind, refers := kindOf(property)
-			if refers != "" {
-				below = append(below, refers)
-			}
-			about, _ := property["description"].(string)
-			for _, example := range list(property["examples"]) {
-				about += " Example: `" + inline(example) + "`"
-			}
-			standard := ""
-			if property["default"] != nil {
-				standard = "`" + inline(property["default"]) + "`"
-			}
-			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", field, kind, standard, strings.ReplaceAll(about, "|", `\|`))
-		}
-		for _, name := range below {
-			write(name)
-		}
-	}
-	for _, name := range []string{"app", "pod", "job", "group"} {
-		write(name)
+	for _, name := range roots {
+		fmt.Fprintf(&page, "\n## %s\n\n%s\n\n| field | meaning |\n|---|---|\n", name, definitions[name].(object)["description"])
+		writeFields(&page, definitions, name, "")
 	}
 	return page.String()
 }
 
-// kindOf returns the type of a field as Markdown, and the definition to which it refers.
-func kindOf(property object) (kind, refers string) {
+// writeFields writes the first sentence about each field of a definition, followed by the rows for the fields below it.
+func writeFields(page *strings.Builder, definitions object, name, prefix string) {
+	definition, _ := definitions[name].(object)
+	properties, _ := definition["properties"].(object)
+	for _, field := range slices.Sorted(maps.Keys(properties)) {
+		property := properties[field].(object)
+		about, _ := property["description"].(string)
+		if about == "" || strings.HasPrefix(about, "Deprecated") {
+			continue
+		}
+		if first, _, hasMore := strings.Cut(about, ". "); hasMore {
+			about = first + "."
+		}
+		if standard := property["default"]; standard != nil && standard != false {
+			about += " Default: `" + inline(standard) + "`"
+		}
+		suffix, refers := shapeOf(property)
+		fmt.Fprintf(page, "| `%s` | %s |\n", prefix+field+suffix, strings.ReplaceAll(about, "|", `\|`))
+		if refers != "pod" && !slices.Contains(roots, refers) {
+			writeFields(page, definitions, refers, prefix+field+suffix+".")
+		}
+	}
+}
+
+// shapeOf returns what follows the name of a list or a map in a path, and the definition to which the field refers.
+func shapeOf(property object) (suffix, refers string) {
 	if items, isList := property["items"].(object); isList {
-		kind, refers = kindOf(items)
-		return "list of " + kind, refers
+		suffix, refers = shapeOf(items)
+		return "[]" + suffix, refers
 	}
 	if members, isMap := property["additionalProperties"].(object); isMap {
-		kind, refers = kindOf(members)
-		return "map to " + kind, refers
+		suffix, refers = shapeOf(members)
+		return ".NAME" + suffix, refers
 	}
 	reference, _ := property["$ref"].(string)
 	if all, is := property["allOf"].([]object); is {
 		reference, _ = all[0]["$ref"].(string)
 	}
-	if refers = strings.TrimPrefix(reference, "#/definitions/"); refers != "" {
-		return "[" + refers + "](#" + strings.ToLower(refers) + ")", refers
-	}
-	if several, is := property["type"].([]string); is {
-		return strings.Replace(several[0], "string", "text", 1), ""
-	}
-	return strings.Replace(fmt.Sprint(property["type"]), "string", "text", 1), ""
-}
-
-func list(value any) []any {
-	all, _ := value.([]any)
-	return all
+	return "", strings.TrimPrefix(reference, "#/definitions/")
 }

@@ -71,9 +71,6 @@ func run(root string, check bool) error {
 			return err
 		}
 		want[problemsPage], want[labelsPage] = writeProblems(), writeLabels()
-		if want[referencePage], err = reference(files); err != nil {
-			return err
-		}
 	}
 	if check {
 		return checkFresh(root, want)

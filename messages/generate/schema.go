@@ -275,3 +275,6 @@ func anyCase(words []string) []string {
 	}
 	return patterns
 }
+
+// plain converts a comment to a single line.
+func plain(comment string) string { return strings.Join(strings.Fields(comment), " ") }

@@ -1485,7 +1485,7 @@ type Docker struct {
 	ForcePullImage *bool `protobuf:"varint,2,opt,name=force_pull_image,json=forcePullImage" json:"force_pull_image,omitempty"`
 	// Give the container all permissions of the host. Default: false.
 	Privileged *bool `protobuf:"varint,3,opt,name=privileged" json:"privileged,omitempty"`
-	// Options for docker run. Only for containers of a Docker engine.
+	// Options for docker run, in containers of type DOCKER. Some need a Docker engine.
 	Parameters []*Parameter `protobuf:"bytes,4,rep,name=parameters" json:"parameters,omitempty"`
 	// Credentials for the registry.
 	PullConfig *PullConfig `protobuf:"bytes,8,opt,name=pull_config,json=pullConfig" json:"pull_config,omitempty"`

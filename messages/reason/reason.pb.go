@@ -23,7 +23,7 @@ const (
 
 type Reason struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identifier for programs, which doesn't change. docs/reference/problems.md lists the codes.
+	// Identifier for programs, which doesn't change. docs/reference/api.md lists the codes.
 	Code string `protobuf:"bytes,1,opt,name=code" json:"code,omitempty"`
 	// The ID of the app, member or other object that the reason is about.
 	Subject string `protobuf:"bytes,2,opt,name=subject" json:"subject,omitempty"`

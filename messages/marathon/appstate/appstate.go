@@ -21,7 +21,7 @@ const (
 	Running   = "running"
 )
 
-// The codes of the reasons that clients look for. docs/reference/problems.md lists all.
+// The codes of the reasons that clients look for. docs/reference/api.md lists all.
 const (
 	Canary        = "canary"
 	CanaryTraffic = "canary_traffic"
