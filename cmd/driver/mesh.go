@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
@@ -47,13 +48,20 @@ func listen(address string, daemons []string, framework func() string, log zerol
 // sourceAddress returns the IP address of this host or container on the route to a daemon. Without one, others can't connect to this
 // node, but they can respond on the connections that it opens.
 func sourceAddress(daemons []string) string {
+	if own := os.Getenv("MESOS_CONTAINER_IP"); own != "" { // A container can reach the daemons through its loopback interface.
+		daemons = append(slices.Clone(daemons), net.JoinHostPort(own, "1"))
+	}
+	source := "127.0.0.1"
 	for _, daemon := range daemons {
 		if conn, err := net.DialTimeout("udp", daemon, stopTimeout); err == nil { // It sends nothing.
-			defer conn.Close()
-			return conn.LocalAddr().(*net.UDPAddr).IP.String()
+			conn.Close()
+			ip := conn.LocalAddr().(*net.UDPAddr).IP
+			if source = ip.String(); !ip.IsLoopback() {
+				break
+			}
 		}
 	}
-	return "127.0.0.1"
+	return source
 }
 
 // dialOnly returns a meshPort that accepts no connections. framework is nil for a client.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -131,6 +132,81 @@ func TestComposeServiceRunsFramework(t *testing.T) {
 		tasks := must("ann", "tasks")
 		return errorUnless(!strings.Contains(tasks, "worker-"), tasks)
 	})
+}
+
+// serviceOnLoopback runs the parameter server whenever the test creates a file, and first tries other requests.
+const serviceOnLoopback = `
+name: lab
+services:
+  trainer:
+    image: %s
+    command:
+      - sh
+      - -c
+      - |
+        issuer=$${TROUPE_NODE_ISSUER#*@}
+        for url in $$MESOS_MASTER/health $$MESOS_MASTER/state $${issuer%%%%/*}/state; do wget -q -O - http://$$url 2>&1 && echo passed; done
+        for rounds in 20 21; do /parameters --rounds=$$rounds; until rm /tmp/again; do sleep 0.1; done 2> /dev/null; done
+    tmpfs: [/tmp]
+    stop_grace_period: 1s
+    x-troupe: {framework: true}
+`
+
+// The daemons of a new host listen only on loopback, where they let anybody read. A deployer's scheduler and its executors work there,
+// also after a restart of the agent, and can't read.
+func TestComposeServiceRunsFrameworkOnLoopback(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	dir, registry := processtest.TempDir(t), imagetest.Serve(t, nil)
+	image := registry.Push("parameters:1", parameterServerImage(t))
+	write(t, filepath.Join(dir, "ops"), "ops secret\n")
+	start := func(name string, port int, args ...string) *daemon {
+		d := asDaemon(t, name, append([]string{name, fmt.Sprint("--port=", port), "--work_dir=" + filepath.Join(dir, name)}, args...))
+		d.address = fmt.Sprint("127.0.0.1:", port)
+		d.restart()
+		return d
+	}
+	master := start("master", 5050, "--credentials="+dir+"/ops", "--admins=ops", "--service_principals=ops", "--allocation_interval=10ms",
+		"--authenticate_agents", "--authenticate_frameworks", "--authenticate_http_frameworks", "--authenticate_http_readwrite",
+		"--network_range=auto")
+	agent := start("agent", 5051, "--master="+master.address, "--credential="+dir+"/ops", "--registration_backoff_factor=10ms",
+		"--runtime_dir="+dir+"/run", "--resources=cpus:4;mem:4096;disk:1024", "--isolation=auto", "--verify_executors",
+		"--docker_registry="+registry.URL, "--authenticate_http_readwrite", "--http_authenticators=master")
+	start("marathon", 8080, "--master="+master.address, "--mesos_authentication_principal=ops", "--mesos_authentication_secret=secret",
+		"--http_master_credentials", "--acme_directory=").awaitLogged(`"message":"subscribed"`)
+	run := func(credential string, args ...string) result {
+		return troupe(t, []string{"MESOS_MASTER=" + master.address, "MESOS_CREDENTIAL=" + dir + "/" + credential}, args...)
+	}
+	must := func(credential string, args ...string) {
+		t.Helper()
+		eventually(t, fmt.Sprint(args, " succeeds"), func() error {
+			got := run(credential, args...)
+			return errorUnless(got.status == 0, fmt.Sprint(got))
+		})
+	}
+	awaitResult := func(rounds int) (output string) {
+		t.Helper()
+		eventually(t, "the scheduler prints the result", func() error {
+			got := run("ann", "app", "logs", "/lab/trainer")
+			output = got.stdout
+			return errorUnless(strings.Contains(output, fmt.Sprint("weights after ", rounds, " rounds")), fmt.Sprint(got))
+		})
+		return output
+	}
+	write(t, filepath.Join(dir, "ann"), run("ops", "token", "create", "ann", "--deployer=/lab").stdout)
+	write(t, filepath.Join(dir, "compose.yaml"), fmt.Sprintf(serviceOnLoopback, image))
+	must("ann", "apply", "--timeout=1mins", filepath.Join(dir, "compose.yaml"))
+	if output := awaitResult(20); strings.Count(output, "passed") != 1 || strings.Count(output, "404 Not Found") != 2 {
+		t.Errorf("only the first request should pass:\n%s", output)
+	}
+
+	agent.kill(syscall.SIGKILL)
+	agent.restart()
+	must("ann", "exec", "/lab/trainer", "--", "touch", "/tmp/again")
+	awaitResult(21)
+	must("ann", "app", "delete", "/lab/trainer")
 }
 
 func parameterServerImage(t *testing.T) v1.Image {

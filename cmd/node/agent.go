@@ -206,7 +206,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	options.egress = egress.Policy{IsTroupe: cluster.isTroupe, IsContainer: network.LeadsToContainer}
 	storedSecrets := useStoredSecrets(&options, config)
 	options.pushedImages = &imagestore.Client{Token: storedSecrets.token}
-	ports, startGuard, err := n.openGuard(&options, config, func() string { return storedSecrets.agent.ID() })
+	ports, startGuard, err := n.openGuard(&options, config, func() *api.Agent { return storedSecrets.agent })
 	if err != nil {
 		return err
 	}

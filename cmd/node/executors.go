@@ -174,6 +174,9 @@ func (t tokens) Shape(_ context.Context, launch *container.Launch) error {
 	}
 	query := url.Values{"framework_id": {framework}, "executor_id": {executor}}
 	issuer := url.URL{Scheme: "http", User: url.User(token), Host: t.agent, Path: nodekey.Path, RawQuery: query.Encode()}
+	if hasRelay(order) {
+		issuer.Host = relayedAgent
+	}
 	launch.SetVariable(nodekey.IssuerVariable, issuer.String())
 	return err
 }

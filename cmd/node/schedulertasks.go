@@ -21,10 +21,11 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// frameworkHook prepares the containers of schedulers and of confined executors before the containerizer launches them.
+// frameworkHook prepares the containers of schedulers, of confined executors and of their clients before the containerizer launches them.
 type frameworkHook struct {
 	actors.Adapter
 	agent   string // host:port
@@ -34,32 +35,49 @@ type frameworkHook struct {
 
 // Receive implements actors.Adapter.
 func (h frameworkHook) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
-	asks := func(label *mesos.Label) bool {
-		return label.GetKey() == marathon.FrameworkLabel && label.GetValue() == "true"
-	}
-	order, _ := msg.(*local.LaunchContainer)
-	var err error
-	switch {
-	case order == nil || order.ContainerId.GetParent() != nil:
-	case order.TaskId == nil && secrets.IsConfined(order.Labels):
-		err = checkReachable(h.agent, "agent")
-	case order.TaskId != nil && slices.ContainsFunc(order.Labels.GetLabels(), asks):
-		msg, err = h.forScheduler(order)
-	}
-	if err != nil {
-		messenger.Send(from, &local.ContainerLaunchFailed{ContainerId: order.ContainerId, Message: err.Error()})
-		return
+	if order, ok := msg.(*local.LaunchContainer); ok && order.ContainerId.GetParent() == nil {
+		var err error
+		if msg, err = h.prepare(order); err != nil {
+			messenger.Send(from, &local.ContainerLaunchFailed{ContainerId: order.ContainerId, Message: err.Error()})
+			return
+		}
 	}
 	h.Adapter.Receive(messenger, from, msg)
 }
 
-// checkReachable returns an error for the address of a daemon that a container with its own network can't reach.
-func checkReachable(address, daemon string) error {
-	if parsed, _ := netip.ParseAddrPort(address); !parsed.Addr().IsLoopback() {
-		return nil
+func (h frameworkHook) prepare(order *local.LaunchContainer) (*local.LaunchContainer, error) {
+	isClient := order.TaskId != nil && secrets.GroupOf(order.Labels) != "/"
+	isExecutor := order.TaskId == nil && secrets.IsConfined(order.Labels)
+	if (isClient || isExecutor) && isLoopback(h.agent) && hasOwnNetwork(order) {
+		order = proto.CloneOf(order)
+		order.Labels.Labels = append(order.Labels.Labels, &mesos.Label{Key: new(relayLabel), Value: new("true")})
+		for _, variable := range order.Environment.GetVariables() {
+			if isExecutor && variable.GetName() == "MESOS_AGENT_ENDPOINT" {
+				variable.Value = new(relayedAgent)
+			}
+		}
 	}
-	return fmt.Errorf("the container can't reach the %s at %s; give the daemons another address of the host, with `troupe invite` or --ip",
-		daemon, address)
+	if isScheduler(order) {
+		return h.forScheduler(order)
+	}
+	return order, nil
+}
+
+func isScheduler(order *local.LaunchContainer) bool {
+	return order.TaskId != nil && slices.ContainsFunc(order.Labels.GetLabels(), func(label *mesos.Label) bool {
+		return label.GetKey() == marathon.FrameworkLabel && label.GetValue() == "true"
+	})
+}
+
+func isLoopback(address string) bool {
+	parsed, _ := netip.ParseAddrPort(address)
+	return parsed.Addr().IsLoopback()
+}
+
+func hasOwnNetwork(order *local.LaunchContainer) bool {
+	isNamed := func(network *mesos.NetworkInfo) bool { return network.GetName() != "" }
+	return slices.ContainsFunc(order.Container.GetNetworkInfos(), isNamed) ||
+		order.Container.GetDocker().GetNetwork() != mesos.ContainerInfo_DockerInfo_HOST
 }
 
 // replaceLoopback gives the masters on the agent's own host the IP address that the agent advertises. The agent of a cluster's first
@@ -93,13 +111,14 @@ func (h frameworkHook) forScheduler(order *local.LaunchContainer) (*local.Launch
 	if listed, ok := election.Listed(h.masters); ok {
 		masters = strings.Join(listed, ",")
 	}
-	mode := order.Container.GetDocker().GetNetwork()
-	hasOwnNetwork := len(order.Container.NetworkInfos) > 0 || mode != mesos.ContainerInfo_DockerInfo_HOST
-	if hasOwnNetwork {
+	tls := h.tls
+	switch {
+	case hasRelay(order) && routing.SharedWith(order.Container) != "":
+		return nil, errors.New("a scheduler in the network of another app can't reach a master on 127.0.0.1; give it its own network")
+	case hasRelay(order):
+		masters, tls = relayedMaster, nil
+	case hasOwnNetwork(order):
 		masters = replaceLoopback(masters, h.agent)
-		if err := checkReachable(masters, "master"); err != nil {
-			return nil, err
-		}
 	}
 	variables := []*mesos.Environment_Variable{
 		{Name: new("MESOS_MASTER"), Value: &masters},
@@ -108,11 +127,11 @@ func (h frameworkHook) forScheduler(order *local.LaunchContainer) (*local.Launch
 		{Name: new("TROUPE_FRAMEWORK_GROUP"), Value: &group},
 		{Name: new("TROUPE_FRAMEWORK_IMAGE"), Value: &image},
 	}
-	if h.tls != nil {
+	if tls != nil {
 		variables = append(variables, &mesos.Environment_Variable{Name: new("LIBPROCESS_SSL_ENABLED"), Value: new("true")})
 	}
-	if h.tls != nil && h.tls.CA != "" {
-		authorities, err := authoritiesInPEM(h.tls.CA)
+	if tls != nil && tls.CA != "" {
+		authorities, err := authoritiesInPEM(tls.CA)
 		if err != nil {
 			return nil, fmt.Errorf("read the CA certificate for the scheduler: %w", err)
 		}

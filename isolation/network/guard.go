@@ -79,7 +79,9 @@ type GuardOptions struct {
 	Report func(context.Context, routing.PortReport) (*routing.PortTable, error)
 	// TableChanged makes the guard call Report; nil: it polls while a container depends on the table.
 	TableChanged <-chan struct{}
-	Log          zerolog.Logger
+	// Enter opens services of the agent in the network of a new or recovered container, and Remove calls leave. Both can be nil.
+	Enter func(GuardedContainer) (leave func(), err error)
+	Log   zerolog.Logger
 }
 
 // GuardedContainer is a container with its own network namespace.
@@ -111,6 +113,9 @@ func (g *Guard) Add(ctx context.Context, added GuardedContainer) error {
 			return err
 		}
 	}
+	if err := g.enter(c); err != nil {
+		return err
+	}
 	g.mu.Lock()
 	g.containers[container.Key(c.Order.GetContainerId())] = c
 	lacksTable := g.lacksTable(c)
@@ -127,10 +132,21 @@ func (g *Guard) Recover(running GuardedContainer) {
 	if g == nil {
 		return
 	}
+	c, key := g.newGuarded(running, true), container.Key(running.Order.GetContainerId())
+	if err := g.enter(c); err != nil {
+		g.options.Log.Error().Err(err).Str("container", key).Msg("failed to serve a recovered container")
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.containers[container.Key(running.Order.GetContainerId())] = g.newGuarded(running, true)
+	g.containers[key] = c
 	g.notify()
+}
+
+func (g *Guard) enter(c *guarded) (err error) {
+	if g.options.Enter != nil && c.uid == 0 {
+		c.leave, err = g.options.Enter(c.GuardedContainer)
+	}
+	return err
 }
 
 // Remove forgets a container, if it is known.
@@ -144,6 +160,9 @@ func (g *Guard) Remove(id *mesos.ContainerID) {
 	g.mu.Unlock()
 	if c == nil {
 		return
+	}
+	if c.leave != nil {
+		c.leave()
 	}
 	if g.notify(); c.uid != 0 {
 		if err := g.updateUser(c); err != nil {

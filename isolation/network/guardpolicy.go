@@ -27,6 +27,8 @@ type guarded struct {
 	isConfined   bool
 	groups       []string
 	privatePorts []firewall.Port
+	// leave is the result of GuardOptions.Enter.
+	leave func()
 
 	// writing protects the following fields.
 	writing sync.Mutex

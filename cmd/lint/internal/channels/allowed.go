@@ -6,6 +6,7 @@ var allowed = map[string]string{
 	"cluster/transport/dialer.go": "connects the actors of two nodes",
 	"cluster/client/proof.go":     "gets the proof for a connection between the nodes of a framework",
 	"cmd/driver/mesh.go":          "finds the address of a framework's node",
+	"cmd/node/relay.go":           "passes the calls of containers to daemons that listen on loopback",
 	"cluster/transport/tls.go":    "connects to nodes of Mesos, which use libprocess",
 	"cluster/client/executor.go":  "carries the calls of an executor over the HTTP API of Mesos",
 	"cluster/client/post.go":      "carries the calls of a framework over the HTTP API of Mesos",
