@@ -257,11 +257,14 @@ func (o *operation) hasSettled(t *pb.Target, app *pb.AppStatus) bool {
 // the target waits for that version instead.
 func (o *operation) outcomeOfReplaced(t *pb.Target, app *pb.AppStatus) (done bool, failure *pb.Failure) {
 	h := o.cluster.History(t.Id)
-	if !slices.Contains(h.Failed, t.Version) {
+	own, latest := h.index(t.Version), h.index(app.App.GetVersion())
+	isSame := own >= 0 && latest >= 0 && h.haveSameConfiguration(own, latest)
+	continuesRollout := isSame && isRollingOut(t, app) // The deployment that scales an app can end before its rollout.
+	if !continuesRollout && !slices.Contains(h.Failed, t.Version) {
 		return true, nil
 	}
-	own, latest := h.index(t.Version), h.index(app.App.GetVersion())
-	if own < 0 || latest < 0 || !h.IsComplete(latest) || h.IsStopped(latest) || !h.haveSameConfiguration(own, latest) || definition.ConfigurationOf(app.App) < t.Version {
+	isRestored := !continuesRollout && definition.ConfigurationOf(app.App) < t.Version
+	if !isSame || isRestored || !h.IsComplete(latest) || h.IsStopped(latest) {
 		return false, &pb.Failure{Kind: pb.Failure_REPLACED}
 	}
 	t.Version, t.DeploymentId = app.App.GetVersion(), cmp.Or(first(app.Deployments), t.DeploymentId)
