@@ -59,7 +59,7 @@ func TestBusyNodeKeepsPeer(t *testing.T) {
 	enough := errors.New("closed by the test")
 	node := &Transport{limits: Limits{}.withDefaults(), start: time.Now(), readers: newReaders(t.Context()), count: func(string, int64) {}}
 	node.config.Allow = []Rule{{From: "*", To: []string{"echo"}, Messages: []string{"google.protobuf.StringValue"}}}
-	l := queuedMessage{to: "echo", name: "google.protobuf.StringValue"}
+	l := queuedMessage{header: header{to: "echo", name: "google.protobuf.StringValue"}}
 	items := l.appendTo(nil)
 	s := newSession(node, Peer{}, true, streamOf(append(appendFrameHead(nil, frame{items: items}), items...)), func() {})
 	node.config.Admit = func(Peer, proto.Message) (proto.Message, error) {

@@ -30,7 +30,7 @@ func TestFramesMatchProtoDefinition(t *testing.T) {
 func TestItemsMatchProtoDefinition(t *testing.T) {
 	message := wrapperspb.String("hello")
 	body, _ := proto.Marshal(message)
-	l := queuedMessage{to: "a", from: "b", name: "google.protobuf.StringValue", message: body}
+	l := queuedMessage{header: header{to: "a", from: "b", name: "google.protobuf.StringValue"}, message: body}
 	asLetter := l.appendTo(nil)
 	for _, c := range []struct {
 		encoded []byte
@@ -39,6 +39,7 @@ func TestItemsMatchProtoDefinition(t *testing.T) {
 		{asLetter, &wire.Item{Item: &wire.Item_Letter{Letter: &wire.Letter{
 			To: &l.to, From: &l.from, Type: &l.name, Message: body,
 		}}}},
+		{l.appendContinuation(nil), &wire.Item{Item: &wire.Item_Continuation{Continuation: body}}},
 		{appendWatch(nil, itemWatch, "a", "b"), &wire.Item{Item: &wire.Item_Watch{Watch: &wire.Watch{
 			Target: proto.String("a"), Watcher: proto.String("b"),
 		}}}},
@@ -57,7 +58,7 @@ func TestItemsMatchProtoDefinition(t *testing.T) {
 		if int(c.encoded[0]) != len(c.encoded)-1 || !proto.Equal(got, c.want) {
 			t.Errorf("got %v of length %d, want %v of length %d", got, c.encoded[0], c.want, len(c.encoded)-1)
 		}
-		if _, rest, ok, err := nextItem(c.encoded, testLimit); !ok || err != nil || len(rest) != 0 {
+		if rest, ok, err := new(item).next(c.encoded, testLimit); !ok || err != nil || len(rest) != 0 {
 			t.Errorf("our own item %v is decoded as %v, %v, rest %v", c.want, ok, err, rest)
 		}
 	}
@@ -65,13 +66,13 @@ func TestItemsMatchProtoDefinition(t *testing.T) {
 
 func TestSplitItems(t *testing.T) {
 	whole := appendWatch(appendWatch(nil, itemWatch, "first", "watcher"), itemWatch, "second", "watcher")
-	_, rest, ok, err := nextItem(whole, testLimit)
+	rest, ok, err := new(item).next(whole, testLimit)
 	if !ok || err != nil {
 		t.Fatal(ok, err)
 	}
 	first := len(whole) - len(rest)
 	for end := range first {
-		if _, _, ok, err := nextItem(whole[:end], testLimit); ok || err != nil {
+		if _, ok, err := new(item).next(whole[:end], testLimit); ok || err != nil {
 			t.Errorf("the first %d bytes of an item are decoded as %v, %v", end, ok, err)
 		}
 	}
@@ -82,7 +83,7 @@ func FuzzFrame(f *testing.F) {
 	watch := appendWatch(nil, itemWatch, "target", "watcher")
 	f.Add(append(appendFrameHead(nil, frame{acknowledged: 1, items: watch, urgent: true}), watch...), uint(3))
 	f.Add(appendEnded(nil, &wire.Ended{Target: proto.String("t"), Watcher: proto.String("w")}), uint(1))
-	l := queuedMessage{to: "a", from: "b", name: "n", message: []byte{8, 1}}
+	l := queuedMessage{header: header{to: "a", from: "b", name: "n"}, message: []byte{8, 1}}
 	asLetter := l.appendTo(nil)
 	f.Add(asLetter, uint(5))
 	f.Add([]byte{0x1a, 0x80}, uint(0))
@@ -111,7 +112,7 @@ func readItems(t *testing.T, data []byte, cut uint) {
 func countItems(pieces ...[]byte) (total uint64, err error) {
 	r := &reading{}
 	for _, piece := range pieces {
-		count, err := r.each(piece, testLimit, func(item) error { return nil })
+		count, err := r.each(piece, testLimit, func(*item) error { return nil })
 		total += count
 		if err != nil {
 			return total, err

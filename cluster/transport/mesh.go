@@ -301,7 +301,7 @@ func (t *Transport) forgetIdleDialers() {
 }
 
 // dropReceived counts and logs a message from a node of the framework that can't be delivered. The stream stays open for the others.
-func (s *session) dropReceived(one item, cause error) {
+func (s *session) dropReceived(one *item, cause error) {
 	s.t.count("transport/messages_dropped", 1)
 	s.t.dropped.Warn().Str("peer", s.peer.text()).Bytes("to", one.a[:min(len(one.a), maxName)]).Err(cause).Msg("dropped a message from another node")
 }

@@ -218,12 +218,16 @@ func TestMeshDropsSingleMessages(t *testing.T) {
 	if _, err := b.Node.Open("slow", b.received); err != nil {
 		t.Fatal(err)
 	}
-	a.Send(b.PID("slow"), wrapperspb.Bool(false))
-	a.Send(b.Self(), &schedulerv1.Call{Type: schedulerv1.Call_TEARDOWN.Enum()})
+	for range 2 { // The second message would continue the first.
+		a.Send(b.PID("slow"), wrapperspb.Bool(false))
+	}
+	for range 2 {
+		a.Send(b.Self(), &schedulerv1.Call{Type: schedulerv1.Call_TEARDOWN.Enum()})
+	}
 	a.Send(b.Self(), wrapperspb.String("delivered"))
 	nextOf[*wrapperspb.StringValue](t, b)
 	counted := fmt.Sprint(b.Counters()["transport/messages_dropped"], a.Counters()["transport/messages_unsendable"], a.Counters()["transport/streams_opened"])
-	if counted != "1 1 1" {
+	if counted != "2 2 1" {
 		t.Errorf("dropped messages, unsendable ones and streams: %s", counted)
 	}
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -24,6 +25,7 @@ type reading struct {
 	counted int     // the part of Transport.assembly that is for partial
 	senders senders
 	targets map[string]*target
+	current item // aliases the frame
 	last    addressing
 	events  codec.EventDecoder
 }
@@ -128,21 +130,22 @@ func (s *session) acceptItems(items []byte) error {
 }
 
 // each appends more to the sequence of items, and handles all complete ones.
-func (r *reading) each(more []byte, limit int, handle func(item) error) (count uint64, err error) {
+func (r *reading) each(more []byte, limit int, handle func(*item) error) (count uint64, err error) {
 	b := more
 	if len(r.partial) > 0 {
 		r.extend(more)
 		b = r.partial
 	}
+	defer func() { r.current = item{} }()
 	for len(b) > 0 {
-		one, rest, ok, err := nextItem(b, limit)
+		rest, ok, err := r.current.next(b, limit)
 		if err != nil {
 			return count, err
 		}
 		if !ok {
 			break
 		}
-		if err := handle(one); err != nil {
+		if err := handle(&r.current); err != nil {
 			return count, err
 		}
 		count++
@@ -206,9 +209,9 @@ func (r *reading) reserve(size int) {
 	}
 }
 
-func (s *session) handle(one item) error {
+func (s *session) handle(one *item) error {
 	switch one.kind {
-	case itemLetter:
+	case itemLetter, itemContinuation:
 		err := s.deliver(one)
 		if err == nil || s.t.config.Mesh == nil {
 			return err
@@ -225,19 +228,20 @@ func (s *session) handle(one item) error {
 }
 
 // deliver sends a letter to its receiver if the rules allow it.
-func (s *session) deliver(one item) error {
+func (s *session) deliver(one *item) error {
 	last := &s.reading.last
-	if !last.matches(one) {
-		if err := s.address(one); err != nil {
-			return err
-		}
+	if one.kind == itemLetter {
+		*last = s.address(one)
+	}
+	if last.to == nil {
+		return cmp.Or(last.err, errNoLetter)
 	}
 	if last.to.reserve != nil && !last.to.reserve(len(one.message)) {
 		return errInboxFull
 	}
 	message, err := s.decode(one.message, last.kind)
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w", errMalformed, one.name, err)
+		return fmt.Errorf("%w: %s: %w", errMalformed, last.kind.Descriptor().FullName(), err)
 	}
 	if err := s.t.checkRegistration(s.peer, message); err != nil {
 		return err
@@ -245,32 +249,24 @@ func (s *session) deliver(one item) error {
 	return s.t.hand(s.peer, last.to.pid, last.from, message)
 }
 
-// addressing contains the resolved names of a letter. Most letters of a burst have those of the previous one.
+var errNoLetter = fmt.Errorf("%w: a continuation without a letter", errMalformed)
+
+// addressing contains the resolved names of a letter, which also apply to its continuations.
 type addressing struct {
 	to   *target
 	from *actor.PID // nil if there is no sender
 	kind protoreflect.MessageType
-	name string // of kind
+	err  error // why to is nil
 }
 
-func (a *addressing) matches(one item) bool {
-	return a.to != nil && string(one.a) == a.to.pid.Id && string(one.b) == a.from.GetId() && string(one.name) == a.name
-}
-
-// address makes the names of a letter the last ones.
-func (s *session) address(one item) (err error) {
-	var next addressing
-	if next.to, next.kind, err = s.resolve(one.a, one.name); err != nil {
-		return err
+func (s *session) address(one *item) (a addressing) {
+	if a.to, a.kind, a.err = s.resolve(one.a, one.name); a.err == nil && len(one.b) > 0 {
+		a.from, a.err = s.reading.senders.pid(s.peer, one.b)
 	}
-	if len(one.b) > 0 {
-		if next.from, err = s.reading.senders.pid(s.peer, one.b); err != nil {
-			return err
-		}
+	if a.err != nil {
+		return addressing{err: a.err}
 	}
-	next.name = string(next.kind.Descriptor().FullName())
-	s.reading.last = next
-	return nil
+	return a
 }
 
 // hand sends a peer's message to an actor of this node. If Config.Pace is set, the message waits for the peer's turn.
@@ -380,7 +376,7 @@ func (s *session) dropWatch(w watch) {
 
 // passEnded converts the peer's response to a watch into the notification for the local watcher. It drops responses
 // without a watch, which may have been canceled in the meantime.
-func (s *session) passEnded(one item) {
+func (s *session) passEnded(one *item) {
 	w := watch{watcher: string(one.b), target: string(one.a)}
 	s.mu.Lock()
 	addresses := s.watches[w]

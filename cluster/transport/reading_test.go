@@ -15,13 +15,13 @@ func TestLargeItemsAreAssembledSeparately(t *testing.T) {
 		var whole [2][]byte
 		for i := range peers {
 			message := bytes.Repeat([]byte{byte(10*round + i)}, (3+i)*frameSize)
-			whole[i] = queuedMessage{to: "a", name: "n", message: message}.appendTo(nil)
+			whole[i] = queuedMessage{header: header{to: "a", name: "n"}, message: message}.appendTo(nil)
 		}
 		var got [2]int
 		for begin := 0; begin < len(whole[1]); begin += frameSize {
 			for i := range peers {
 				part := whole[i][min(begin, len(whole[i])):min(begin+frameSize, len(whole[i]))]
-				_, err := peers[i].each(part, 1<<30, func(one item) error {
+				_, err := peers[i].each(part, 1<<30, func(one *item) error {
 					got[i] = bytes.Count(one.message, []byte{byte(10*round + i)})
 					return nil
 				})
@@ -40,14 +40,14 @@ func TestLargeItemsAreAssembledSeparately(t *testing.T) {
 
 // Buffers for assembling large items are reused.
 func TestLargeItemsReuseMemory(t *testing.T) {
-	whole := queuedMessage{to: "a", name: "n", message: make([]byte, 20*frameSize)}.appendTo(nil)
+	whole := queuedMessage{header: header{to: "a", name: "n"}, message: make([]byte, 20*frameSize)}.appendTo(nil)
 	var peer reading
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	const rounds = 50
 	for range rounds {
 		for part := range slices.Chunk(whole, frameSize) {
-			if _, err := peer.each(part, 1<<30, func(item) error { return nil }); err != nil {
+			if _, err := peer.each(part, 1<<30, func(*item) error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 		}

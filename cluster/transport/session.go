@@ -11,6 +11,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/internal/relay"
@@ -39,17 +40,18 @@ type session struct {
 	// dialed reports whether this node opened the stream.
 	dialed bool
 
-	mu       sync.Mutex
-	broken   error // why the session ended; nil while it is open
-	queue    []chunk
-	queued   int // bytes in queue
-	relayed  relay.Backlog
-	enqueued uint64             // total number of items ever queued
-	writing  bool               // whether a goroutine is writing
-	due      bool               // whether to send a frame even if the queue is empty
-	drained  chan struct{}      // closed when everything is acknowledged; nil unless drain was called
-	watches  map[watch][]string // by local actors on the peer's, with the addresses they used
-	held     map[watch]struct{} // by the peer's actors on local ones
+	mu         sync.Mutex
+	broken     error // why the session ended; nil while it is open
+	queue      []chunk
+	queued     int // bytes in queue
+	relayed    relay.Backlog
+	lastHeader header             // of the last letter that was queued
+	enqueued   uint64             // total number of items ever queued
+	writing    bool               // whether a goroutine is writing
+	due        bool               // whether to send a frame even if the queue is empty
+	drained    chan struct{}      // closed when everything is acknowledged; nil unless drain was called
+	watches    map[watch][]string // by local actors on the peer's, with the addresses they used
+	held       map[watch]struct{} // by the peer's actors on local ones
 
 	written      atomic.Uint64 // items written to the stream
 	acknowledged atomic.Uint64 // written items that the peer acknowledged
@@ -102,37 +104,49 @@ func (s *session) dispatchEnvelope(pid *actor.PID, envelope *actor.MessageEnvelo
 }
 
 func (s *session) sendLetter(to, from *actor.PID, message proto.Message) {
-	name := codec.SentAs(message).ProtoReflect().Descriptor().FullName()
-	if s.t.isReserved(name) || !validName(to.Id) {
-		s.t.unsendable(to, message, fmt.Errorf("%s can't be sent between nodes", name))
-		return
-	}
-	if len(from.GetId()) > maxName { // The peer would reject it.
-		s.t.unsendable(to, message, fmt.Errorf("the name of the sender has more than %d bytes", maxName))
-		return
-	}
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
 	encoded, err := codec.AppendSent((*scratch)[:0], message)
-	*scratch = encoded
-	if err == nil && len(encoded) > s.t.limits.Message {
-		err = fmt.Errorf("%s of %d bytes can't be sent between nodes", name, len(encoded))
+	if *scratch = encoded; err == nil {
+		name := codec.SentAs(message).ProtoReflect().Descriptor().FullName()
+		err = s.putLetter(queuedMessage{header{to.Id, from.GetId(), string(name)}, encoded}, relay.Is(message))
 	}
-	if err != nil {
-		s.t.unsendable(to, message, err)
-		return
-	}
-	l := queuedMessage{to: to.Id, from: from.GetId(), name: string(name), message: encoded}
-	if size := l.bodySize() + itemOverhead; relay.Is(message) {
-		err = s.putRelayed(size, l.appendTo)
-	} else {
-		err = s.put(size, l.appendTo)
-	}
-	if err != nil {
+	switch {
+	case err == nil:
+		s.t.sent.Add(1)
+	case errors.Is(err, errNotStanding), errors.Is(err, errOverflow):
 		s.t.deadLetter(to, message)
-		return
+	default:
+		s.t.unsendable(to, message, err)
 	}
-	s.t.sent.Add(1)
+}
+
+// putLetter appends a message to the queue. If that is full, a relayed message is dropped, and any other one ends the session.
+func (s *session) putLetter(l queuedMessage, isRelayed bool) error {
+	if len(l.message) > s.t.limits.Message {
+		return fmt.Errorf("%s of %d bytes can't be sent between nodes", l.name, len(l.message))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.t.config.Mesh != nil && l.header == s.lastHeader && !isRelayed {
+		return s.putLocked(len(l.message)+itemOverhead, l.appendContinuation)
+	}
+	size := l.bodySize() + itemOverhead
+	switch {
+	case s.t.isReserved(protoreflect.FullName(l.name)) || !validName(l.to):
+		return fmt.Errorf("%s can't be sent between nodes", l.name)
+	case len(l.from) > maxName: // The peer would reject it.
+		return fmt.Errorf("the name of the sender has more than %d bytes", maxName)
+	case !isRelayed:
+		s.lastHeader = l.header
+		return s.putLocked(size, l.appendTo)
+	case !s.relayed.Add(s.queued, size, s.room()):
+		s.t.count("transport/messages_dropped", 1)
+		s.t.dropped.Warn().Str("peer", s.peer.text()).Err(errOverflow).Msg("dropped a message between a scheduler and an executor")
+		return errOverflow
+	}
+	s.lastHeader = l.header
+	return s.appendLocked(size, l.appendTo)
 }
 
 // scratches is a pool of buffers for one encoded message each, which is copied to the queue once its size is known.
@@ -148,21 +162,13 @@ var errNotStanding = errors.New("stream is closed")
 func (s *session) put(size int, appendTo func([]byte) []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.putLocked(size, appendTo)
+}
+
+func (s *session) putLocked(size int, appendTo func([]byte) []byte) error {
 	if queued := s.relayed.Others(s.queued); s.broken == nil && queued > 0 && queued+size > s.room() {
 		s.t.count("transport/overflows", 1)
 		s.failLocked(errOverflow)
-	}
-	return s.appendLocked(size, appendTo)
-}
-
-// putRelayed is like put, but drops the item instead of ending the session.
-func (s *session) putRelayed(size int, appendTo func([]byte) []byte) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.relayed.Add(s.queued, size, s.room()) {
-		s.t.count("transport/messages_dropped", 1)
-		s.t.dropped.Warn().Str("peer", s.peer.text()).Err(errOverflow).Msg("dropped a message between a scheduler and an executor")
-		return errOverflow
 	}
 	return s.appendLocked(size, appendTo)
 }

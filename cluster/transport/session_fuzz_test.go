@@ -48,7 +48,7 @@ func FuzzSession(f *testing.F) {
 		f.Add(whole, whole)
 	}
 	hello, _ := proto.Marshal(wrapperspb.String("hello"))
-	l := queuedMessage{to: "outside", from: "b", name: "google.protobuf.StringValue", message: hello}
+	l := queuedMessage{header: header{to: "outside", from: "b", name: "google.protobuf.StringValue"}, message: hello}
 	asLetter := l.appendTo(nil)
 	reason, name := "reason", "outside"
 	seed(asLetter, appendWatch(nil, itemWatch, "outside", "w"), appendWatch(nil, itemUnwatch, "outside", "w"))

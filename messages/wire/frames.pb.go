@@ -251,6 +251,7 @@ type Item struct {
 	//	*Item_Watch
 	//	*Item_Unwatch
 	//	*Item_Ended
+	//	*Item_Continuation
 	Item          isItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -329,6 +330,15 @@ func (x *Item) GetEnded() *Ended {
 	return nil
 }
 
+func (x *Item) GetContinuation() []byte {
+	if x != nil {
+		if x, ok := x.Item.(*Item_Continuation); ok {
+			return x.Continuation
+		}
+	}
+	return nil
+}
+
 type isItem_Item interface {
 	isItem_Item()
 }
@@ -349,6 +359,11 @@ type Item_Ended struct {
 	Ended *Ended `protobuf:"bytes,4,opt,name=ended,oneof"`
 }
 
+type Item_Continuation struct {
+	// A message with the receiver, sender and type of the previous letter. Only the nodes of a framework send it.
+	Continuation []byte `protobuf:"bytes,5,opt,name=continuation,oneof"`
+}
+
 func (*Item_Letter) isItem_Item() {}
 
 func (*Item_Watch) isItem_Item() {}
@@ -356,6 +371,8 @@ func (*Item_Watch) isItem_Item() {}
 func (*Item_Unwatch) isItem_Item() {}
 
 func (*Item_Ended) isItem_Item() {}
+
+func (*Item_Continuation) isItem_Item() {}
 
 // A message from an actor of the sending node to an actor of the receiving one.
 type Letter struct {
@@ -571,12 +588,13 @@ const file_wire_frames_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12&\n" +
 	"\x0eauthentication\x18\x05 \x01(\tR\x0eauthentication\x12\x18\n" +
 	"\aremoved\x18\x06 \x01(\bR\aremoved\x12%\n" +
-	"\x0etroupe_version\x18\a \x01(\tR\rtroupeVersion\"\xc5\x01\n" +
+	"\x0etroupe_version\x18\a \x01(\tR\rtroupeVersion\"\xeb\x01\n" +
 	"\x04Item\x12-\n" +
 	"\x06letter\x18\x01 \x01(\v2\x13.troupe.wire.LetterH\x00R\x06letter\x12*\n" +
 	"\x05watch\x18\x02 \x01(\v2\x12.troupe.wire.WatchH\x00R\x05watch\x12.\n" +
 	"\aunwatch\x18\x03 \x01(\v2\x12.troupe.wire.WatchH\x00R\aunwatch\x12*\n" +
-	"\x05ended\x18\x04 \x01(\v2\x12.troupe.wire.EndedH\x00R\x05endedB\x06\n" +
+	"\x05ended\x18\x04 \x01(\v2\x12.troupe.wire.EndedH\x00R\x05ended\x12$\n" +
+	"\fcontinuation\x18\x05 \x01(\fH\x00R\fcontinuationB\x06\n" +
 	"\x04item\"Z\n" +
 	"\x06Letter\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x12\n" +
@@ -636,6 +654,7 @@ func file_wire_frames_proto_init() {
 		(*Item_Watch)(nil),
 		(*Item_Unwatch)(nil),
 		(*Item_Ended)(nil),
+		(*Item_Continuation)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
