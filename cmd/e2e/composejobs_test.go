@@ -35,6 +35,9 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("tools:1@sha256:", "job", "list", "-o", "json")
 	p.succeeds("", "job", "run", "shop_report")
 	p.await("pagesesamehellopagenightly", "job", "logs", "shop_report")
+	p.succeeds("pagesesamehellopagenightly", "logs", "shop/report")
+	p.await("shop_report \\| pagesesamehellopagenightly", "logs", "shop", "--since=1h30m")
+	p.await(`HOST +APP OR JOB\n(?s:.*) /shop/web\n`, "ps")
 
 	// The service becomes an app and a job again, with its volume and without --prune. The app starts after the end of the run.
 	p.succeeds("", "apply", file("trap 'sleep 1; echo job >>/out/report; exit' TERM; echo started; sleep 999 & wait", schedule))
@@ -71,7 +74,7 @@ func TestComposePreview(t *testing.T) {
 	for _, start := range [][]string{
 		{"app", "start", "--group", "shop-pr-1"}, {"app", "restart", "--group", "shop-pr-1"}, append([]string{"apply", "--instances=file"}, preview...),
 	} {
-		p.succeeds("job shop-pr-1_report: paused", "app", "stop", "--group", "shop-pr-1")
+		p.succeeds("job shop-pr-1_report: paused", "app", "stop", "--group=shop-pr-1")
 		p.succeeds("", append([]string{"apply"}, preview...)...)
 		p.succeeds("shop-pr-1_report +- +paused", "job", "list")
 		p.succeeds("job shop-pr-1_report: resumed", start...)

@@ -123,7 +123,7 @@ func TestTools(t *testing.T) {
 	if got := troupe(t, nil, "resolve", master.address); got.status != 0 || strings.TrimSpace(got.stdout) != master.address {
 		t.Errorf("resolve: %v", got)
 	}
-	if got := troupe(t, nil, "ps", "--master="+master.address); got.status != 0 || !strings.Contains(got.stdout, "tools") || !strings.HasSuffix(got.stdout, " 0.2\n") {
+	if got := troupe(t, nil, "ps", "--master="+master.address); got.status != 0 || !strings.Contains(got.stdout, "tools") || !strings.Contains(got.stdout, " 0.2 ") {
 		t.Errorf("ps: %v", got)
 	}
 	eventually(t, "cat prints the task's output", func() error {

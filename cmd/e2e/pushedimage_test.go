@@ -121,7 +121,7 @@ func testAppRunsPushedImages(t *testing.T, agentFlags ...string) {
 	// Without its version, the app would count as one that didn't exist then, and be deleted.
 	call(c.marathon, "PUT", "/v2/groups/shop", map[string]string{"version": first.Users[0].Version}, nil, "were removed")
 
-	if got := troupe(t, nil, "backup", "--master="+c.master.address, "--only_masters", file+".backup"); !strings.Contains(got.stderr, "doesn't contain pushed images") {
+	if got := troupe(t, nil, "backup", "--master="+c.master.address, "--only_masters", file+".backup"); !strings.Contains(got.stderr, "no volumes and no pushed images") {
 		t.Errorf("backup: %v", got)
 	}
 

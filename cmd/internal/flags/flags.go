@@ -1,6 +1,6 @@
 // Package flags adds the conventions of Mesos' command lines to pflag: --work_dir equals --work-dir, --no-x sets the
 // boolean x to false, MESOS_X sets the default for --x, file:///path reads the value from a file, and durations, sizes
-// and percentages have the format of Mesos. Unambiguous variations in spelling are accepted. Errors and Values contain
+// and percentages can have the format of Mesos. Unambiguous variations in spelling are accepted. Errors and Values contain
 // no secrets.
 package flags
 

@@ -121,7 +121,7 @@ func TestRefusals(t *testing.T) {
 		"--agent_reregister_timeout=10":          "expected a number and its unit",
 		"--recovery_agent_removal_limit=80":      "expected a number and %",
 		"--strict=perhaps":                       "invalid",
-		"--agent_reregister_timeout=10fortnight": "unknown unit",
+		"--agent_reregister_timeout=10fortnight": "such as 30s, 5m, 1h30m or 7d",
 		"--agent_reregister_timeout=-10secs":     "must not be negative",
 	} {
 		if err := newExample().Parse([]string{argument}); err == nil || !strings.Contains(err.Error(), want) {

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -16,36 +15,6 @@ import (
 // There are two functions for each type of flag. set.UintVar(&options.Agents, "agents", usage) sets an existing
 // variable, whose value is the default. set.Uint("agents", 1, usage) creates a variable.
 
-// DurationVar defines a flag for a duration such as 15secs, which must not be negative.
-func (s *Set) DurationVar(p *time.Duration, name, usage string) { duration(s, p, name, usage) }
-
-// NanosVar is like DurationVar for message fields in nanoseconds.
-func (s *Set) NanosVar(p *int64, name, usage string) { duration(s, p, name, usage) }
-
-// Duration is like DurationVar with a new variable.
-func (s *Set) Duration(name string, value time.Duration, usage string) *time.Duration {
-	s.DurationVar(&value, name, usage)
-	return &value
-}
-
-func duration[T ~int64](s *Set, p *T, name, usage string) {
-	define(s, p, name, usage, form[T]{kind: "duration", parse: func(text string) (T, error) {
-		d, err := units.ParseDuration(text)
-		if err == nil && d < 0 {
-			err = fmt.Errorf("invalid duration %q: must not be negative", text)
-		}
-		return T(d), err
-	}, format: func(d T) string { return units.FormatDuration(time.Duration(d)) }})
-}
-
-// BytesVar defines a flag for a size such as 2GB.
-func (s *Set) BytesVar(p *int64, name, usage string) {
-	define(s, p, name, usage, form[int64]{kind: "size", parse: func(text string) (int64, error) {
-		size, err := units.ParseBytes(text)
-		return int64(size), err
-	}, format: func(size int64) string { return units.Bytes(size).String() }})
-}
-
 // PercentageVar defines a flag for a percentage such as 80%, stored as 0.8.
 func (s *Set) PercentageVar(p *float64, name, usage string) {
 	define(s, p, name, usage, form[float64]{kind: "percentage", parse: units.ParsePercentage, format: func(f float64) string {
@@ -55,10 +24,10 @@ func (s *Set) PercentageVar(p *float64, name, usage string) {
 
 // Float64Var defines a flag for a number.
 func (s *Set) Float64Var(p *float64, name, usage string) {
-	define(s, p, name, usage, form[float64]{kind: "float", parse: parseFloat, format: func(f float64) string {
-		return strconv.FormatFloat(f, 'g', -1, 64)
-	}})
+	define(s, p, name, usage, form[float64]{kind: "float", parse: parseFloat, format: formatFloat})
 }
+
+func formatFloat(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }
 
 // Float64 is like Float64Var with a new variable.
 func (s *Set) Float64(name string, value float64, usage string) *float64 {

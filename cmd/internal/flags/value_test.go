@@ -1,6 +1,7 @@
 package flags
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,6 +24,10 @@ func given(sort, value string) (string, error) {
 		set.Bool("x", false, "")
 	case "time":
 		set.Duration("x", 1, "")
+	case "seconds":
+		set.Seconds("x", 1, "")
+	case "megabytes":
+		set.Megabytes("x", 1, "")
 	case "path":
 		set.Path("x", "", "")
 	case "json":
@@ -54,6 +59,14 @@ func TestValues(t *testing.T) {
 		{"switch", "Yes", "true"},
 		{"switch", "0", "false"},
 		{"time", "5 mins", "5mins"},
+		{"time", "5m", "5mins"},
+		{"time", "1h30m", "90mins"},
+		{"time", "7d", "1weeks"},
+		{"time", "0", "0ns"},
+		{"seconds", "90", "90"},
+		{"seconds", "2m", "120"},
+		{"megabytes", "1.5GB", "1536"},
+		{"megabytes", "0.1", "0.1"},
 		{"path", "file:///etc/x", "/etc/x"},
 		{"text", "\ufeff a b \r\n", "a b"},
 		{"text", "file://" + file("empty", "\r\n"), ""},
@@ -71,6 +84,11 @@ func TestValues(t *testing.T) {
 		{"whole", "1_0", "expected only digits"},
 		{"whole", "65536", "expected 0 to 65535"},
 		{"number", "1_0", "invalid number"},
+		{"time", "-5m", "must not be negative"},
+		{"time", "5M", "invalid duration"},
+		{"megabytes", "-1", "invalid size"},
+		{"megabytes", "NaN", "invalid size"},
+		{"megabytes", "Inf", "invalid size"},
 		{"switch", "perhaps", "expected true or false"},
 		{"text", "caf\xe9", "Windows-1252"},
 		{"json", "file://" + filepath.Join(dir, "empty"), "file is empty"},
@@ -87,6 +105,25 @@ func TestValues(t *testing.T) {
 	_, err := given("time", "file://"+file("secret", "s3cr3t"))
 	if err == nil || strings.Contains(err.Error(), "s3cr3t") {
 		t.Errorf("a secret instead of a time: %v", err)
+	}
+}
+
+func TestVariablesFlag(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "a=b.json")
+	if err := os.WriteFile(file, []byte(`{"FILE": "1"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	set := On(pflag.NewFlagSet("example", pflag.ContinueOnError))
+	set.Gather(nil)
+	got := set.Variables("env", "")
+	set.Parse([]string{"--env=A=1", `--env={"A": "x=2"}`, "--env", "B= {a=b} ", "--env=EMPTY=", "--env=" + file})
+	want := map[string]string{"A": "x=2", "B": " {a=b} ", "EMPTY": "", "FILE": "1"}
+	if err := set.Refused(); err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+	set.Parse([]string{"--env=s3cr3t", "--env==s3cr3t"})
+	if err := set.Refused(); err == nil || strings.Count(err.Error(), "expected NAME=VALUE") != 2 || strings.Contains(err.Error(), "s3cr3t") {
+		t.Errorf("invalid variables: %v", err)
 	}
 }
 

@@ -70,10 +70,10 @@ func manPage(command *cobra.Command) string {
 	fmt.Fprintf(&page, ".TH %s 1 \"\" Troupe Troupe\n", strings.ToUpper(roff(manName(command))))
 	fmt.Fprintf(&page, ".SH NAME\n%s \\- %s\n", roff(manName(command)), roff(command.Short))
 	fmt.Fprintf(&page, ".SH SYNOPSIS\n%s\n", roff(command.UseLine()))
-	about := cmp.Or(command.Long, command.Short+".")
+	about := withDashes(command, cmp.Or(command.Long, command.Short+"."))
 	fmt.Fprintf(&page, ".SH DESCRIPTION\n%s\n", strings.ReplaceAll(roff(about), "\n\n", "\n.PP\n"))
 	if command.HasExample() {
-		fmt.Fprintf(&page, ".SH EXAMPLES\n.nf\n%s\n.fi\n", roff(command.Example))
+		fmt.Fprintf(&page, ".SH EXAMPLES\n.nf\n%s\n.fi\n", roff(withDashes(command, command.Example)))
 	}
 	page.WriteString(".SH OPTIONS\n")
 	for _, section := range flags.Sections(command.Flags()) {
@@ -89,7 +89,7 @@ func manPage(command *cobra.Command) string {
 			if value != "" {
 				name += " " + value
 			}
-			fmt.Fprintf(&page, ".TP\n%s\n%s\n", roff(name), roff(usage))
+			fmt.Fprintf(&page, ".TP\n%s\n%s\n", roff(withDashes(command, name)), roff(withDashes(command, usage)))
 		})
 	}
 	var others []string

@@ -35,6 +35,8 @@ func arguments(args []string) []string {
 		command = []string{"agent"}
 	case "execute":
 		command = []string{name, "--exit_status=" + tasks.ExitAlwaysOK}
+	case "ps":
+		command = []string{name, "--mesos"}
 	case "dns":
 		return append(command, dnsArguments(args[1:])...)
 	}
@@ -62,6 +64,9 @@ func dnsArguments(args []string) []string {
 // mesosArguments handles the program mesos. Its newer version has grouped commands (mesos agent list), and the older
 // one runs the program mesos-NAME.
 func mesosArguments(args []string) []string {
+	if len(args) > 0 && args[0] == "ps" {
+		return arguments(append([]string{"mesos-ps"}, args[1:]...))
+	}
 	if len(args) < 2 || strings.HasPrefix(args[1], "-") {
 		return args
 	}

@@ -3,12 +3,15 @@ package program
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // helpWidth is the maximum line length of descriptions.
@@ -20,7 +23,7 @@ func printHelp(command *cobra.Command, _ []string) {
 		return
 	}
 	about := cmp.Or(command.Long, command.Short)
-	fmt.Fprintf(command.OutOrStdout(), "%s\n\n%s", wrap(about), command.UsageString())
+	fmt.Fprintf(command.OutOrStdout(), "%s\n\n%s", withDashes(command, wrap(about)), command.UsageString())
 }
 
 // wrap fills paragraphs up to helpWidth. Indented lines stay unchanged.
@@ -66,11 +69,40 @@ func printUsage(command *cobra.Command) error {
 		}
 	}
 	for _, section := range flags.Sections(command.LocalFlags()) {
-		fmt.Fprintf(&text, "\n%s:\n%s", cmp.Or(section.Title, "Flags"), section.Flags.FlagUsages())
+		fmt.Fprintf(&text, "\n%s:\n%s", cmp.Or(section.Title, "Flags"), flagUsages(section.Flags))
 	}
 	if command.HasAvailableSubCommands() {
 		fmt.Fprintf(&text, "\nUse \"%s [command] --help\" for more information about a command.\n", command.CommandPath())
 	}
-	_, err := fmt.Fprint(command.OutOrStderr(), text.String())
+	_, err := fmt.Fprint(command.OutOrStderr(), withDashes(command, text.String()))
 	return err
+}
+
+// flagUsages is like FlagUsages, without [=true|false] after switches and without the placeholder for an optional value.
+func flagUsages(set *pflag.FlagSet) string {
+	plain := pflag.NewFlagSet("", pflag.ContinueOnError)
+	set.VisitAll(func(flag *pflag.Flag) {
+		shown := *flag
+		if flag.NoOptDefVal == "true" {
+			shown.Value, shown.NoOptDefVal = struct{ pflag.Value }{flag.Value}, "" // hides the method IsBoolFlag
+		}
+		plain.AddFlag(&shown)
+	})
+	return plain.FlagUsages()
+}
+
+var underscoredFlag = pattern.Of(`--[a-z0-9]+(_[a-z0-9]+)+`)
+
+// withDashes spells the flags of a command in a text with dashes. Both spellings work. The daemons keep the underscores, as in Mesos
+// and in their configuration files.
+func withDashes(command *cobra.Command, text string) string {
+	if command.HasParent() && !command.Parent().HasParent() && slices.Contains(services, command.Name()) {
+		return text
+	}
+	return underscoredFlag().ReplaceAllStringFunc(text, func(name string) string {
+		if dashed := strings.ReplaceAll(name, "_", "-"); command.Flags().Lookup(dashed[2:]) != nil {
+			return dashed
+		}
+		return name // a flag of another program
+	})
 }

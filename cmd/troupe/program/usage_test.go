@@ -23,6 +23,9 @@ func TestFlagHelp(t *testing.T) {
 				if n := utf8.RuneCountInString(flag.Usage); n == 0 || n > longest {
 					t.Errorf("%s --%s: help has %d characters, want 1 to %d", command.CommandPath(), flag.Name, n, longest)
 				}
+				if strings.Contains(flag.Usage, "`") {
+					t.Errorf("%s --%s: the help has backticks, whose text would replace the type", command.CommandPath(), flag.Name)
+				}
 			})
 			if count > most {
 				t.Errorf("%s: %d flags in section %q; divide it with flags.Set.Section", command.CommandPath(), count, section.Title)
@@ -68,6 +71,19 @@ func TestOverviewAndTopics(t *testing.T) {
 	for _, command := range root.Commands() {
 		if count := strings.Count(all, "\n  "+command.Name()+" "); count != 1 && !command.Hidden {
 			t.Errorf("troupe %s is in %d topics", command.Name(), count)
+		}
+	}
+	_, daily := help("help", "commands")
+	if lines := strings.Count(daily, "\n"); lines > 40 || !strings.Contains(daily, "\n  apply ") || strings.Contains(daily, "\n  invite ") {
+		t.Errorf("troupe help commands has %d lines:\n%s", lines, daily)
+	}
+	for _, topic := range topics[1:] {
+		first, _, _ := strings.Cut(topic.sections[0].commands, " ")
+		if _, text := help("help", topic.name); !strings.Contains(text, "\n  "+first+" ") || !strings.Contains(daily, "\n  "+topic.name+" ") {
+			t.Errorf("troupe help %s is not announced, or lacks %s:\n%s", topic.name, first, text)
+		}
+		if found, _, _ := root.Find([]string{topic.name}); found != root {
+			t.Errorf("the topic %s hides the help of a command", topic.name)
 		}
 	}
 	if _, text := help("help", "app", "logs"); !strings.Contains(text, "troupe app logs") {

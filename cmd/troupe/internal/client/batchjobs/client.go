@@ -40,7 +40,7 @@ const (
 
 // errAbsent means that the request has not reached the queue.
 var errAbsent = errors.New("the batch queue isn't running; start it with `troupe host add --batch`, " +
-	"with `sudo systemctl enable --now troupe-batch` on the hosts of the masters, or with `troupe local --batch`")
+	"or on a laptop with `troupe local --batch`")
 
 // refusal is an error with the queue's own message.
 type refusal struct {

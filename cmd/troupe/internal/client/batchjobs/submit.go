@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cmd/internal/flags"
 	pb "github.com/troupe-project/troupe/messages/batch"
-	"github.com/troupe-project/troupe/messages/units"
 )
 
 // DefaultGrace is the time between SIGTERM and SIGKILL.
@@ -98,14 +98,11 @@ func ParseID(digits string) (uint32, error) {
 	return uint32(id), nil
 }
 
-// ParseMegabytes parses a size with a unit, or a number of megabytes.
+// ParseMegabytes parses the memory of a job, and rounds it up.
 func ParseMegabytes(value string) (float64, error) {
-	if _, err := strconv.ParseFloat(value, 64); err == nil {
-		value += "MB"
-	}
-	size, err := units.ParseBytes(value)
+	size, err := flags.ParseMegabytes(value)
 	if err == nil && size == 0 {
 		err = errors.New("expected more than 0")
 	}
-	return math.Ceil(float64(size) / (1 << 20)), err
+	return math.Ceil(size), err
 }

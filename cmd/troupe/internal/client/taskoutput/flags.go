@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/messages/units"
+	"github.com/troupe-project/troupe/cmd/internal/flags"
 )
 
 // DefineFlags defines the flags that select output.
@@ -46,14 +46,11 @@ func Of(command *cobra.Command) Options {
 	return o
 }
 
-// age is a flag for a duration in the format of Go or Mesos, or for the time since a moment.
+// age is a flag for a duration, or for the time since a moment.
 type age time.Duration
 
 func (a *age) Set(text string) error {
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		d, err = units.ParseDuration(text)
-	}
+	d, err := flags.ParseDuration(text)
 	if at, isTime := parseTime(text); isTime {
 		if d, err = time.Since(at), nil; d <= 0 {
 			return errors.New("the time is in the future")

@@ -23,7 +23,6 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/units"
 )
 
 // NewCommand returns `troupe alert`.
@@ -98,13 +97,11 @@ announced then. Heartbeats and the resolutions of announced problems continue. -
 		Example: "  troupe alert silence --for=2h host2\n  troupe alert silence --for=30m /shop/web\n  troupe alert silence --for=0 host2",
 		Args:    cli.Arguments(0, 1, ""),
 	}
-	length := command.Flags().String("for", "", "length of the silence, such as 30m, 2h or 1d; 0 ends it")
-	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		duration, err := time.ParseDuration(*length)
-		if err != nil {
-			duration, err = units.ParseDuration(*length)
-		}
-		if err != nil || duration != 0 && duration < time.Second {
+	set := flags.On(command.Flags())
+	var duration time.Duration
+	set.DurationFunc("for", "", "length of the silence, such as 30m, 2h or 1d; 0 ends it", flags.Into(&duration, flags.ParseDuration))
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		if !set.Changed("for") || duration != 0 && duration < time.Second {
 			return cli.UsageError{Err: errors.New("flag --for: expected a duration such as 30m, 2h or 1d, or 0")}
 		}
 		request, changed := &alerts.SetSilence{Seconds: int64(duration.Seconds())}, &alerts.AlertsChanged{}
@@ -121,13 +118,13 @@ announced then. Heartbeats and the resolutions of announced problems continue. -
 		}
 		target := cmp.Or(request.Target, "all problems")
 		if duration == 0 {
-			_, err = fmt.Fprintf(command.OutOrStdout(), "ended the silence of %s\n", target)
+			_, err := fmt.Fprintf(command.OutOrStdout(), "ended the silence of %s\n", target)
 			return err
 		}
 		if changed.UnknownTarget {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: %s is neither the host of an agent, nor an app, group or job with recent tasks; check the name\n", target)
 		}
-		_, err = fmt.Fprintf(command.OutOrStdout(), "silenced %s until %s; matching current problems: %d\n", target, localTime(changed.Until), changed.Silenced)
+		_, err := fmt.Fprintf(command.OutOrStdout(), "silenced %s until %s; matching current problems: %d\n", target, localTime(changed.Until), changed.Silenced)
 		return err
 	})
 	return command

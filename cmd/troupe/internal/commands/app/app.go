@@ -41,6 +41,7 @@ Commands that change an app wait until the change is deployed, and show what it 
 	)
 	for _, command := range parent.Commands() {
 		exitWithRefusals(command)
+		acceptGroupID(command)
 	}
 	return []*cobra.Command{parent}
 }
@@ -154,7 +155,7 @@ func newAppListCommand() *cobra.Command {
 				return cli.Listed{}, err
 			}
 			if *group != "" {
-				if found, err = inGroup(found, *group); err != nil {
+				if found, err = apps.InGroup(found, *group); err != nil {
 					return cli.Listed{}, err
 				}
 			}

@@ -21,7 +21,7 @@ type appFlags struct {
 	set     *flags.Set
 	file    *string
 	values  map[string]any // by flag name
-	env     *[]string
+	env     map[string]string
 	secrets cli.SecretFlag
 	image   *string
 	build   imageapi.BuildFlags
@@ -44,8 +44,8 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		"command":   set.Text("command", "", "shell command to run"),
 		"instances": set.Uint32("instances", instances, "number of instances"),
 		"cpus":      set.Float64("cpus", cpus, "CPUs per instance"),
-		"mem":       set.Float64("mem", mem, "memory per instance, in MB"),
-	}, env: set.FlagSet.StringArray("env", nil, "environment variable, NAME=VALUE; can be repeated"),
+		"mem":       set.Megabytes("mem", mem, "memory per instance"),
+	}, env: set.Variables("env", "environment variable"),
 		secrets: cli.DefineSecretFlag(set),
 		domains: defineDomains(set),
 		network: defineNetwork(set), hasNetwork: new(bool),
@@ -61,6 +61,9 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 // change only their part; the rest is that of the file or of the existing app.
 func (f appFlags) read(command *cobra.Command, args []string, marathon apps.Marathon, kept ...string) (id string, app map[string]any,
 	err error) {
+	if err := f.set.Refused(); err != nil {
+		return "", nil, cli.UsageError{Err: err}
+	}
 	app = map[string]any{}
 	if *f.file != "" {
 		if app, err = cli.ReadDefinition(*f.file, command.InOrStdin(), "app"); err != nil {
@@ -121,7 +124,7 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 
 // addCurrent adds those of the fields that flags change in part, unless the file contains them or the app is new.
 func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon apps.Marathon, fields []string) error {
-	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0 || len(*f.volumes) > 0}
+	changed := map[string]bool{"env": len(f.env) > 0, "container": *f.image != "" || *f.port != 0 || len(*f.volumes) > 0}
 	changed["networks"] = *f.port != 0 || f.network.changed()
 	changed["labels"], changed["secrets"] = f.domains.changed(), f.set.Changed("env_secret")
 	changed["env"] = changed["env"] || changed["secrets"]
@@ -157,15 +160,8 @@ func object(in map[string]any, name string) map[string]any {
 // addParts adds settings that are not plain values in the API. The rest of the app's variables and container stays.
 func (f appFlags) addParts(app map[string]any) error {
 	f.domains.apply(app)
-	if len(*f.env) > 0 {
-		variables := object(app, "env")
-		for _, variable := range *f.env {
-			name, value, found := strings.Cut(variable, "=")
-			if !found || name == "" {
-				return fmt.Errorf("flag --env: expected NAME=VALUE, got %q", variable)
-			}
-			variables[name] = value
-		}
+	for name, value := range f.env {
+		object(app, "env")[name] = value
 	}
 	if err := f.addSecrets(app); err != nil {
 		return err

@@ -52,7 +52,7 @@ func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGro
 			return all, err
 		}
 	}
-	members, err := readMembers(ctx, client, group, true)
+	members, err := apps.ReadMembers(ctx, client, group, true)
 	for _, member := range members {
 		if isInactiveTool(member) || !isGroup && (member.GetId() == id || appid.Parent(member.GetId()) != group) {
 			continue

@@ -1,26 +1,17 @@
 package app
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"os"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/troupe-project/troupe/cluster/api/tasklogs"
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 func newAppLogsCommand() *cobra.Command {
@@ -44,168 +35,22 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 	set := flags.On(command.Flags())
 	way := apps.ClientOf(apps.MarathonService.DefineAddress(set)) // --credential is the cluster's.
 	logs := taskoutput.DefineLogs(command)
-	isGroup := command.Flags().Bool("group", false, "print the output of all apps of the group with this ID")
+	isGroup := defineGroup(command, "print the output of all apps of the group with this ID")
 	way.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		app := instanceLogs{way: way, leader: leader, id: args[0], isGroup: *isGroup, logs: logs, options: taskoutput.Of(command)}
 		switch {
-		case len(args) == 2 && *isGroup:
-			return cli.UsageError{Err: errors.New("--group and a task can't be used together")}
-		case len(args) == 2:
-			if !isTaskOf(args[1], app.id) {
-				return cli.UsageError{Err: fmt.Errorf("%q is not a task of app %s; `troupe app show %[2]s` lists them", args[1], app.id)}
-			}
-			return logs.Print(command.Context(), leader, "", args[1], "")
-		}
-		current := func() error {
-			if logs.Follow() {
-				return app.follow(command.Context(), command)
-			}
-			return app.print(command.Context())
-		}
-		switch {
-		case !app.options.Searches():
-			return current()
+		case len(args) == 1:
+			return way.PrintLogs(command, leader, logs, args[0], *isGroup)
 		case *isGroup:
-			return app.options.Search(command.Context(), leader, tasklogs.Query{Group: app.id}, current)
+			return cli.UsageError{Err: errors.New("--group and a task can't be used together")}
+		case !isTaskOf(args[1], args[0]):
+			return cli.UsageError{Err: fmt.Errorf("%q is not a task of app %s; `troupe app show %[2]s` lists them", args[1], args[0])}
 		}
-		return app.options.Search(command.Context(), leader, tasklogs.Query{App: app.id}, current)
+		return logs.Print(command.Context(), leader, "", args[1], "")
 	})
 	command.ValidArgsFunction = way.Complete
 	return command
 }
 
-// instanceLogs prints the logs of all instances of an app.
-type instanceLogs struct {
-	way     apps.Marathon
-	leader  cli.Endpoint
-	id      string
-	isGroup bool
-	logs    *taskoutput.Logs
-	options taskoutput.Options
-}
-
-// logSource is a task with readable output.
-type logSource struct {
-	app, task string
-	// label is a prefix to distinguish it from the others; empty: there is only one.
-	label string
-	// failure is the message with which it has ended.
-	failure string
-}
-
-// find returns the apps and their tasks with readable output: those that run and, if one is missing, the last one that
-// ended.
-func (l instanceLogs) find(ctx context.Context) (apps []marathonapi.App, sources []logSource, err error) {
-	if apps, err = readMembers(ctx, l.way.API, l.id, l.isGroup); err != nil {
-		return nil, nil, err
-	}
-	for _, app := range apps {
-		first := len(sources)
-		for _, task := range app.Tasks {
-			if task.GetState() == "TASK_RUNNING" || task.GetState() == "TASK_KILLING" {
-				sources = append(sources, logSource{app: app.GetId(), task: task.GetId(), label: l.labelOf(app, task.GetId())})
-			}
-		}
-		if last := app.LastFailure; len(sources)-first < int(app.GetInstances()) && last.GetTaskId() != "" {
-			sources = append(sources, logSource{app.GetId(), last.GetTaskId(), l.labelOf(app, last.GetTaskId()), last.GetMessage()})
-		}
-	}
-	return apps, sources, nil
-}
-
 func isTaskOf(task, app string) bool {
 	return strings.HasPrefix(task, strings.ReplaceAll(strings.Trim(app, "/"), "/", "_")+".")
-}
-
-func (l instanceLogs) labelOf(app marathonapi.App, task string) string {
-	switch {
-	case app.GetInstances() > 1:
-		return task + " | "
-	case l.isGroup:
-		return app.GetId() + " | "
-	}
-	return ""
-}
-
-func (l instanceLogs) print(ctx context.Context) error {
-	found, sources, err := l.find(ctx)
-	if cli.IsNotFound(err) {
-		return fmt.Errorf("%w; for the output of deleted apps, add --since=1d", err)
-	} else if err != nil {
-		return err
-	}
-	var unread error // An instance that can't be read must not prevent the output of the others.
-	var absent error // the hosts that may have the output of an app that waits
-	printed := len(sources) > 0
-	for _, app := range found {
-		if len(app.Tasks) == 0 && (app.GetInstances() == 0 || app.LastFailure.GetTaskId() == "") {
-			exist, err := l.options.PrintLast(ctx, l.leader, app.GetId(), l.isGroup, l.logs.Print)
-			if printed = printed || exist; exist || app.GetInstances() == 0 {
-				unread = errors.Join(unread, err)
-			} else {
-				absent = err
-			}
-		}
-		for _, source := range sources {
-			if source.app != app.GetId() {
-				continue
-			}
-			err := l.logs.Print(ctx, l.leader, "", source.task, source.label)
-			if cli.IsNotFound(err) && source.failure != "" { // It never started.
-				err = cli.NotFound(fmt.Errorf("%s has no output: %s", cli.Printable(source.task), cli.Printable(text.FirstLine(source.failure))))
-			}
-			unread = errors.Join(unread, err)
-		}
-	}
-	if printed || unread != nil {
-		return unread
-	}
-	for _, app := range found {
-		if app.GetInstances() == 0 {
-			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.GetId()))
-			continue
-		}
-		if current, failure := l.way.App(ctx, app.GetId(), marathonapi.EmbedDiagnosis); failure == nil {
-			app = current
-		}
-		err = errors.Join(err, fmt.Errorf("no connected host has output of %s (%s); see `troupe why %[1]s`", app.GetId(), app.StatusAndCount()))
-	}
-	return cli.NotFound(errors.Join(err, absent))
-}
-
-// lookForInstances is the interval at which a followed app is checked for new instances.
-const lookForInstances = time.Second
-
-// follow prints output until the app is deleted, even while no Marathon instance leads.
-func (l instanceLogs) follow(ctx context.Context, command *cobra.Command) error {
-	var reading errgroup.Group
-	defer reading.Wait()
-	var known []string
-	for found := false; ; found = true {
-		_, sources, err := l.find(ctx)
-		switch gone := cli.StatusOf(cli.ForScripts(err)) == cli.StatusNotFound; {
-		case ctx.Err() != nil, found && gone:
-			return nil // an interrupt is the normal way to stop following
-		case err != nil && !found:
-			return err
-		}
-		for _, source := range sources {
-			if slices.Contains(known, source.task) {
-				continue
-			}
-			known = append(known, source.task)
-			if !found && source.failure != "" && l.options.Searches() {
-				continue // The search has printed the finished tasks.
-			}
-			reading.Go(func() error {
-				if err := l.logs.Print(ctx, l.leader, "", source.task, source.label); err != nil {
-					fmt.Fprintf(os.Stderr, "%s: %v\n", command.CommandPath(), err)
-				}
-				return nil
-			})
-		}
-		if !sleep.For(ctx, lookForInstances) {
-			return nil
-		}
-	}
 }

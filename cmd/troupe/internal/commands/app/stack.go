@@ -28,32 +28,6 @@ import (
 
 // This file contains the commands that restart, stop and start an app, or all apps and jobs of a group.
 
-// readMembers returns an app, or all apps in a group and its subgroups.
-func readMembers(ctx context.Context, client marathonapi.Client, id string, isGroup bool) ([]marathonapi.App, error) {
-	if !isGroup {
-		app, err := client.App(ctx, id)
-		return []marathonapi.App{app}, err
-	}
-	all, err := client.Apps(ctx, marathonapi.EmbedTasks, marathonapi.EmbedLastFailure)
-	if err != nil {
-		return nil, err
-	}
-	return inGroup(all, id)
-}
-
-func inGroup(all []marathonapi.App, group string) ([]marathonapi.App, error) {
-	group = appid.Absolute(group)
-	advice, converted := "`troupe app list` lists all apps", strings.ReplaceAll(strings.ToLower(group), "_", "-") // as for a Compose project
-	if slices.ContainsFunc(all, func(app marathonapi.App) bool { return appid.Inside(app.GetId(), converted) }) {
-		advice = "did you mean " + cli.Printable(converted) + "?"
-	}
-	all = slices.DeleteFunc(all, func(app marathonapi.App) bool { return !appid.Inside(app.GetId(), group) })
-	if len(all) == 0 {
-		return nil, cli.NotFound(fmt.Errorf("no apps in the group %s; %s", cli.Printable(group), advice))
-	}
-	return all, nil
-}
-
 // outputOf returns the writer for the results of a change.
 func outputOf(command *cobra.Command, way apps.Marathon) io.Writer {
 	if *way.Quiet {
@@ -62,7 +36,7 @@ func outputOf(command *cobra.Command, way apps.Marathon) io.Writer {
 	return command.OutOrStdout()
 }
 
-// changeOnlyJobs handles an error of readMembers, because a group without apps can have jobs.
+// changeOnlyJobs handles an error of apps.ReadMembers, because a group without apps can have jobs.
 func changeOnlyJobs(command *cobra.Command, way apps.Marathon, change jobs.GroupChange, id string, isGroup bool, appsErr error) error {
 	if !isGroup || !cli.IsNotFound(appsErr) {
 		return appsErr
@@ -79,7 +53,7 @@ func newStackCommand(name, short string,
 	command := &cobra.Command{Use: name + " ID", Short: short, Args: cli.Arguments(1, 1, "an app id")}
 	way := apps.DefineMarathonChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.Complete
-	isGroup := command.Flags().Bool("group", false, name+" all apps of the group with this ID")
+	isGroup := defineGroup(command, name+" all apps of the group with this ID")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if *isGroup && strings.Trim(args[0], ". ") == "" { // often an unset variable
 			return cli.UsageError{Err: fmt.Errorf("%q is not the ID of a group; the group of all apps is /", args[0])}
@@ -98,7 +72,7 @@ func newAppRestartCommand() *cobra.Command {
 		} else if pull {
 			return pullAndRestart(command, way, id, isGroup)
 		}
-		members, err := readMembers(command.Context(), way.API, id, isGroup)
+		members, err := apps.ReadMembers(command.Context(), way.API, id, isGroup)
 		if err != nil {
 			return err
 		}
@@ -205,7 +179,7 @@ func confirmRestart(command *cobra.Command, p apps.Marathon, members []marathona
 
 func newAppStopCommand() *cobra.Command {
 	return newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
-		members, err := readMembers(command.Context(), way.API, id, isGroup)
+		members, err := apps.ReadMembers(command.Context(), way.API, id, isGroup)
 		if err != nil {
 			return changeOnlyJobs(command, way, jobs.Pause, id, isGroup, err)
 		}
@@ -284,7 +258,7 @@ func abandonedHost(ctx context.Context, client marathonapi.Client, before marath
 
 func newAppStartCommand() *cobra.Command {
 	return newStackCommand("start", "Start a stopped or finished app with its last number of instances", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
-		if _, err := readMembers(command.Context(), way.API, id, isGroup); err != nil {
+		if _, err := apps.ReadMembers(command.Context(), way.API, id, isGroup); err != nil {
 			return changeOnlyJobs(command, way, jobs.Resume, id, isGroup, err)
 		}
 		return launchApps(command, way, requestFor("start", id, isGroup))

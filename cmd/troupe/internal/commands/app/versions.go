@@ -31,7 +31,7 @@ func newAppVersionsCommand() *cobra.Command {
 	})
 	set := flags.On(command.Flags())
 	way, listing := apps.DefineMarathon(set), cli.DefineListing(set)
-	isGroup := command.Flags().Bool("group", false, "list the revisions of the Compose project with this ID")
+	isGroup := defineGroup(command, "list the revisions of the Compose project with this ID")
 	command.ValidArgsFunction = way.Complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
@@ -99,7 +99,7 @@ func newAppRollbackCommand() *cobra.Command {
 		Args:  cli.Arguments(1, 2, "an app id"),
 	}
 	way := defineRollouts(flags.On(command.Flags()))
-	isGroup := command.Flags().Bool("group", false, "restore the apps and jobs of the Compose project with this ID")
+	isGroup := defineGroup(command, "restore the apps and jobs of the Compose project with this ID")
 	revision := command.Flags().Int("revision", 0, "with --group, the number of the revision (default: the former one)")
 	yes := command.Flags().BoolP("yes", "y", false, "with --group, don't ask for confirmation")
 	prune := command.Flags().Bool("prune", false, "with --group, remove the apps and jobs that later revisions have added")

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -67,9 +67,10 @@ Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_A
 }
 
 type submitFlags struct {
-	job            *pb.Job
-	script         string
-	env, secretEnv []string
+	job       *pb.Job
+	script    string
+	env       map[string]string
+	secretEnv []string
 }
 
 func defineSubmitFlags(set *flags.Set) *submitFlags {
@@ -82,7 +83,7 @@ func defineSubmitFlags(set *flags.Set) *submitFlags {
 	set.StringVar(&job.Image, "image", "", "image to run in (default: the hosts' file system)")
 	set.StringVar(&job.Directory, "directory", "", "working directory (default: the current one, or that of the image)")
 	set.StringVar(&job.Output, "output_file", "", "file for the output of a job without an image, such as out-%j.log (default: the sandbox)")
-	set.StringArrayVar(&f.env, "env", nil, "variable as NAME=VALUE; can be repeated")
+	f.env = set.Variables("env", "environment variable")
 	set.StringArrayVar(&f.secretEnv, "env_secret", nil, "variable with a secret as NAME=SECRET; can be repeated")
 	set.StringVar(&job.Array, "array", "", "run once for each index, such as 0-499, or 0-499%20 for 20 at a time")
 	set.Uint32Var(&job.Tasks, "tasks", "number of tasks that start and end together")
@@ -90,9 +91,9 @@ func defineSubmitFlags(set *flags.Set) *submitFlags {
 	set.Float64Var(&job.Cpus, "cpus", "CPUs of each task")
 	set.Uint32Var(&job.Gpus, "gpus", "GPUs of each task")
 	set.Uint32Var(&job.Retries, "retries", "number of further attempts of an item that fails")
-	set.TextFunc("mem", "512MB", "memory of each task, such as 2GB; a number means MB", flags.Into(&job.Mem, batchjobs.ParseMegabytes))
-	set.TextFunc("time", "", "time limit of each attempt, such as 1h (default: none)", flags.Into(&job.TimeSeconds, parseSeconds))
-	set.TextFunc("grace", units.FormatDuration(batchjobs.DefaultGrace), "time between SIGTERM and SIGKILL", flags.Into(&job.GraceSeconds, parseSeconds))
+	set.MegabytesVar(&job.Mem, "mem", "memory of each task")
+	set.DurationFunc("time", "", "time limit of each attempt, such as 1h (default: none)", flags.Into(&job.TimeSeconds, parseSeconds))
+	set.DurationFunc("grace", units.FormatDuration(batchjobs.DefaultGrace), "time between SIGTERM and SIGKILL", flags.Into(&job.GraceSeconds, parseSeconds))
 	set.TextFunc("warn", "", "signal that the command receives before its time limit, such as USR1@5mins", func(value string) (err error) {
 		name, before, found := strings.Cut(value, "@")
 		if !found && value != "" {
@@ -102,7 +103,7 @@ func defineSubmitFlags(set *flags.Set) *submitFlags {
 		job.WarningSeconds, err = parseSeconds(before)
 		return err
 	})
-	set.Func("after", "comma-separated `IDs` of jobs that must succeed first", func(value string) error {
+	set.TextFunc("after", "", "comma-separated IDs of jobs that must succeed first", func(value string) error {
 		return batchjobs.AddDependencies(job, pb.Dependency_SUCCESS, strings.Split(value, ","))
 	})
 	return f
@@ -120,8 +121,8 @@ func (f *submitFlags) complete(args []string, input io.Reader) (*pb.Job, error) 
 	} else if len(args) == 0 {
 		return nil, errors.New("expected a command after --, or --script")
 	}
-	if job.Cpus == 0 || job.Tasks == 0 {
-		return nil, errors.New("flags --cpus and --tasks: expected more than 0")
+	if job.Mem = math.Ceil(job.Mem); job.Cpus == 0 || job.Mem == 0 || job.Tasks == 0 {
+		return nil, errors.New("flags --cpus, --mem and --tasks: expected more than 0")
 	}
 	if job.Image == "" {
 		if err := batchjobs.AsCaller(job); err != nil {
@@ -129,26 +130,20 @@ func (f *submitFlags) complete(args []string, input io.Reader) (*pb.Job, error) 
 		}
 		batchjobs.PackFunctions(job.Env)
 	}
-	return job, errors.Join(assign(job.Env, "env", f.env), assign(job.SecretEnv, "env_secret", f.secretEnv))
-}
-
-func assign(variables map[string]string, flagName string, assignments []string) error {
-	for _, assignment := range assignments {
-		name, value, found := strings.Cut(assignment, "=")
+	maps.Copy(job.Env, f.env)
+	for _, assignment := range f.secretEnv {
+		name, secret, found := strings.Cut(assignment, "=")
 		if !found {
-			return fmt.Errorf("flag --%s=%s: expected a name, = and a value", flagName, name)
+			return nil, fmt.Errorf("flag --env_secret=%s: expected a name, = and a value", assignment)
 		}
-		variables[name] = value
+		job.SecretEnv[name] = secret
 	}
-	return nil
+	return job, nil
 }
 
 func parseSeconds(value string) (uint32, error) {
-	d, err := time.ParseDuration(cmp.Or(value, "0s")) // such as 30m
-	if err != nil {
-		d, err = units.ParseDuration(value)
-	}
-	if err == nil && (d < 0 || d.Seconds() > math.MaxInt32) {
+	d, err := flags.ParseDuration(cmp.Or(value, "0"))
+	if err == nil && d.Seconds() > math.MaxInt32 {
 		err = errors.New("expected 0 seconds to 68 years")
 	}
 	return uint32(math.Ceil(d.Seconds())), err

@@ -163,7 +163,7 @@ func defineMasterAuthFlags(set *flags.Set) *masterAuthFlags {
 	set.BoolVar(&f.httpFrameworks, "authenticate_http_frameworks", "require HTTP frameworks to authenticate")
 	set.TextVar(&f.authenticator, "authenticators", "authenticator for agents and frameworks: crammd5 (credentials) or a compiled-in one")
 	set.PathVar(&f.credential, "credential", "file with the principal and secret that all masters of --masters share to authenticate to each other")
-	set.TextVar(&f.invitations, "invitations", "directory with the authority and the invitations of `troupe invite`, which lets hosts join")
+	set.TextVar(&f.invitations, "invitations", "directory with the authority and the invitations of troupe invite, which lets hosts join")
 	set.TextVar(&f.services, "service_principals", "principals of frameworks whose APIs and pages are available in the master's web UI, comma-separated")
 	set.TextVar(&f.admins, "admins", "principals that need no grant, such as those of operators, agents and frameworks, comma-separated")
 	f.oidc = openid.New("", "", "", "")

@@ -13,7 +13,6 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/units"
 )
 
 // parseRate parses count/duration, such as "10/1mins". An empty text means no limit.
@@ -26,7 +25,7 @@ func parseRate(text string) (permits uint32, nanos int64, err error) {
 	if !ok || err != nil || number == 0 {
 		return 0, 0, fmt.Errorf("invalid rate %q: expected count/duration, such as 10/1mins", text)
 	}
-	per, err := units.ParseDuration(duration)
+	per, err := flags.ParseDuration(duration)
 	if err == nil && per <= 0 {
 		err = fmt.Errorf("invalid rate %q: the duration must be greater than zero", text)
 	}

@@ -49,7 +49,7 @@ With --update, a host whose name has changed keeps its record and its principal.
 		Args:    cli.Arguments(0, 1, ""),
 	}
 	var text string
-	flags.On(command.Flags()).TextVar(&text, "token", "token that `troupe invite` printed; - reads the standard input")
+	flags.On(command.Flags()).TextVar(&text, "token", "token that troupe invite printed; - reads the standard input")
 	private := definePrivateFlag(flags.On(command.Flags()))
 	again := flags.On(command.Flags()).Bool("again", false, "add a host that has joined before; with a token, replace its certificate and credentials")
 	update := flags.On(command.Flags()).Bool("update", false, "store the present name of this host in the record that its certificate belongs to")

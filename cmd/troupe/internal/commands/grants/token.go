@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -15,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/grantapi"
-	"github.com/troupe-project/troupe/messages/units"
 )
 
 func newTokenCommand() *cobra.Command {
@@ -35,12 +33,12 @@ MESOS_PRINCIPAL and MESOS_SECRET. The masters store only a hash of the secret, s
 	}
 	set := flags.On(command.Flags())
 	levels := grantapi.DefineLevelFlags(command, "token")
-	expires := command.Flags().String("expires", "90days", "validity of the token, such as 12hrs or 90days, or never")
+	validity := 90 * 24 * time.Hour
+	set.DurationFunc("expires", "90days", "validity of the token, such as 12h or 30d, or never", flags.Into(&validity, parseValidity))
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		name := strings.TrimPrefix(args[0], "token:")
-		validity, err := parseValidity(*expires)
-		grants, invalid := levels.Grants(name)
-		if err = cmp.Or(invalid, err); err != nil {
+		grants, err := levels.Grants(name)
+		if err != nil {
 			return cli.UsageError{Err: err}
 		}
 		made, err := grantapi.CreateToken(command.Context(), leader, name, grants, validity)
@@ -60,9 +58,9 @@ func parseValidity(text string) (time.Duration, error) {
 	if text == "never" {
 		return 0, nil
 	}
-	validity, err := units.ParseDuration(text)
+	validity, err := flags.ParseDuration(text)
 	if err != nil || validity < time.Second || validity.Seconds() > math.MaxUint32 {
-		return 0, fmt.Errorf("flag --expires: expected a duration such as 12hrs or 90days, or never, not %q", text)
+		return 0, fmt.Errorf("expected a duration such as 12h or 90d, or never, not %q", text)
 	}
 	return validity, nil
 }

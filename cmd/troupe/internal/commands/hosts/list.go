@@ -15,7 +15,7 @@ import (
 func newListCommand(others Commands) *cobra.Command {
 	command := target.Reader(&cobra.Command{
 		Use:   "list",
-		Short: "List the hosts with their masters, agents and SSH destinations",
+		Short: "List the hosts with their masters, agents, SSH destinations and allocated resources",
 		Args:  cli.NoArguments,
 	})
 	listing := cli.DefineListing(flags.On(command.Flags()))
@@ -43,6 +43,19 @@ var columns = []cli.Column[*host]{
 	{Name: "MASTER", Text: func(h *host) string { return cmp.Or(h.masterState(), "-") }},
 	{Name: "AGENT", Text: func(h *host) string { return cmp.Or(h.agentState(), "-") }},
 	{Name: "SSH", Text: func(h *host) string { return cmp.Or(h.destination, "-") }},
+	{Name: "CPUS", Right: true, Text: allocated("cpus", cli.Number)},
+	{Name: "MEM", Right: true, Text: allocated("mem", cli.Megabytes)},
+	{Name: "DISK", Right: true, Text: allocated("disk", cli.Megabytes)},
+}
+
+// allocated returns the text of a column with the allocated and the total amount of a resource.
+func allocated(name string, format func(float64) string) func(*host) string {
+	return func(h *host) string {
+		if h.agent == nil {
+			return "-"
+		}
+		return format(cli.Capacity(h.agent.GetAllocatedResources(), name)) + "/" + format(cli.Capacity(h.agent.GetTotalResources(), name))
+	}
 }
 
 // masterState is empty without a master.

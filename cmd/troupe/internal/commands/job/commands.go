@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -135,14 +136,18 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		"schedule":         set.Text("schedule", "", "cron expression or ISO 8601 repeating interval"),
 		"scheduleTimeZone": set.Text("zone", "", "time zone of the schedule, such as Europe/Berlin (default: UTC)"),
 		"cpus":             set.Float64("cpus", 0.1, "CPUs"),
-		"mem":              set.Float64("mem", 128, "memory in MB"),
-		"disk":             set.Float64("disk", 256, "disk in MB"),
+		"mem":              set.Megabytes("mem", 128, "memory"),
+		"disk":             set.Megabytes("disk", 256, "disk space"),
 		"retries":          set.Uint("retries", 2, "number of retries after a failure"),
 		"runAsUser":        set.Text("user", "", "user to run the command as"),
 	}
 	network, secrets, build := defineNetwork(set), cli.DefineSecretFlag(set), imageapi.DefineBuild(set)
+	env := set.Variables("env", "environment variable")
 	named := map[string]string{"scheduleTimeZone": "zone", "runAsUser": "user"}
 	command.RunE = func(command *cobra.Command, args []string) error {
+		if err := set.Refused(); err != nil {
+			return cli.UsageError{Err: err}
+		}
 		job := map[string]any{}
 		if *file != "" {
 			var err error
@@ -161,6 +166,9 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		}
 		if len(*after) > 0 {
 			job["parents"] = *after
+		}
+		for _, name := range slices.Sorted(maps.Keys(env)) {
+			jobs.SetVariable(job, map[string]any{"name": name, "value": env[name]})
 		}
 		if *group != "" {
 			jobs.SetGroup(job, *group)

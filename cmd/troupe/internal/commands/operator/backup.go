@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -20,17 +19,17 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/masterlog"
 	"github.com/troupe-project/troupe/messages/durable"
-	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
 func newBackupCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{
 		Use:   "backup FILE",
-		Short: "Back up the masters' state of a running cluster",
-		Long: "Back up the current state of the leading master (agents, frameworks, weights, quota, maintenance, encrypted secrets) to a new file, for use with " +
-			"`troupe restore`. It includes the state of Marathon and Chronos. " +
-			"Tasks are not included; agents keep them. Pushed images are only in snapshots. With --work_dir, read the log of one stopped master instead.",
+		Short: "Save the masters' state in a file, without volumes and images",
+		Long: `Save the state of the leading master in a new file, for troupe restore: the definitions of apps and jobs, encrypted secrets, grants,
+agents, frameworks and quotas. With --work_dir, read the log of one stopped master instead.
+
+The file contains neither the data in volumes nor pushed images. To save those too, use troupe snapshot.`,
 		Args: cli.Arguments(1, 1, "a file to write"),
 	})
 	set := flags.On(command.Flags())
@@ -63,20 +62,7 @@ func backUpOffline(command *cobra.Command, workDir, path string) error {
 	if err != nil {
 		return err
 	}
-	if files, _ := os.ReadDir(filepath.Join(workDir, "pushed-images", "blobs")); len(files) > 0 {
-		fmt.Fprintln(command.ErrOrStderr(), imagesNote)
-	}
 	return saveBackup(command, backup, path)
-}
-
-const imagesNote = "note: a backup doesn't contain pushed images; snapshots do (see `troupe snapshot setup --help`)"
-
-// mayHaveImages is false for masters without pushed images, and for those of Mesos.
-func mayHaveImages(ctx context.Context, leader cli.Endpoint) bool {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	var list images.List
-	return leader.Get(ctx, images.Path, &list) == nil && len(list.Images) > 0 || ctx.Err() != nil
 }
 
 // backupTimeout limits the duration of a backup, and is sufficient for a million agents over a slow connection.
@@ -98,9 +84,6 @@ func backUp(command *cobra.Command, leader cli.Endpoint, schedulers []scheduler,
 		if err := one.addState(ctx, &backup); err != nil { // The rest is still worth saving.
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the backup lacks the state of %s: %v\n", one.Flag, err)
 		}
-	}
-	if mayHaveImages(ctx, leader) {
-		fmt.Fprintln(command.ErrOrStderr(), imagesNote)
 	}
 	return saveBackup(command, backup, path)
 }
@@ -130,6 +113,7 @@ func saveBackup(command *cobra.Command, backup statestore.Backup, path string) e
 		fmt.Fprintf(out, "; state of %s: %d entries", one.Framework, len(one.Entries))
 	}
 	fmt.Fprintln(out)
+	fmt.Fprintln(command.ErrOrStderr(), "note: this file has no volumes and no pushed images; `troupe snapshot` saves them")
 	warnOfKey(command.ErrOrStderr(), backup)
 	return nil
 }

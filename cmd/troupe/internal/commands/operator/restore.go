@@ -55,7 +55,7 @@ func newRestoreCommand() *cobra.Command {
 		quorum:  set.Bool("quorum", false, "restore a master of a built-in quorum (--masters); run this on each master's host with the same backup"),
 		workDir: set.Text("work_dir", "", "work directory of the only master, or of a quorum member"),
 		zk:      set.Text("zk", "", "ZooKeeper URL of the masters' state: zk://[user:password@]host:port,…/path, or file:///path"),
-		dataKey: set.Path("data_key", "", "file from `troupe secret export-key`, with which new --masters decrypt the secrets"),
+		dataKey: set.Path("data_key", "", "file from troupe secret export-key, with which new --masters decrypt the secrets"),
 		force:   set.Bool("force", false, "replace the existing state of the masters"),
 		dryRun:  set.Bool("dry_run", false, "only name what the backup would bring back or erase; with --kit, only show the plan"),
 	}

@@ -36,7 +36,7 @@ type kitRestore struct {
 func defineKitRestore(set *flags.Set, way cli.AccessFlags) kitRestore {
 	k := kitRestore{
 		set: set, way: way,
-		kit:     set.Path("kit", "", "kit from `troupe snapshot setup`: restore the state and all volumes from their snapshots"),
+		kit:     set.Path("kit", "", "kit from troupe snapshot setup: restore the state and all volumes from their snapshots"),
 		at:      set.Text("at", "", "with --kit, use the last snapshots up to this time, such as '2030-01-31 22:00' (default: the latest)"),
 		waitFor: set.Text("wait_for", "", "with --kit, comma-separated hosts that have survived, whose volumes are not restored"),
 		drill:   set.Bool("drill", false, "with --kit, restore a copy that starts no apps or jobs, sends nothing, and only reads the snapshots"),

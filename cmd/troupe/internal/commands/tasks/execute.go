@@ -58,6 +58,7 @@ type executeFlags struct {
 	exitStatus      *string
 	instances       *uint
 	detach          *bool
+	cpus, mem       *float64
 	app             *string
 	marathon        cli.Service
 	group, image    *string
@@ -111,10 +112,10 @@ the output and exits with the status of the command. The command gets standard i
 		name:    set.Text("name", "", "name and id of the task"),
 		command: set.Text("command", "", "command to run"),
 
-		resources:   set.Text("resources", "cpus:1;mem:128", "resources of the task"),
+		resources:   set.Text("resources", "cpus:1;mem:128", "all resources of the task, instead of --cpus and --mem"),
 		shell:       set.Bool("shell", true, "run the command with /bin/sh -c"),
-		killAfter:   set.Duration("kill_after", 0, "kill the task after this time; 0ns: never"),
-		timeout:     set.Duration("timeout", 0, "exit if the task has not been launched after this time; 0ns: never"),
+		killAfter:   set.Duration("kill_after", 0, "kill the task after this time; 0: never"),
+		timeout:     set.Duration("timeout", 0, "exit if the task has not been launched after this time; 0: never"),
 		follow:      set.Bool("follow", false, "print the output of the task while it runs"),
 		interactive: set.BoolP("interactive", "i", false, "connect standard input to the task, and exit with its status; requires --tty or --app"),
 		instances:   set.Uint("instances", 1, "number of instances; with more than one, their ids are NAME.1, NAME.2 and so on"),
@@ -125,8 +126,8 @@ the output and exits with the status of the command. The command gets standard i
 	}
 	flags.MessageVar(set, &f.task, "task", "TaskInfo in JSON, or a file with it; replaces the flags that describe a task", "agent_id")
 	flags.MessageVar(set, &f.taskGroup, "task_group", "TaskGroupInfo in JSON, or a file with it", "agent_id")
-	set.JSONFunc("env", "environment variables, as a JSON object", flags.Into(&f.environment, flags.Variables))
-	set.JSONFunc("labels", "labels of the task, as a JSON object", flags.Into(&f.labels, flags.Variables))
+	f.cpus, f.mem = set.Float64("cpus", 1, "CPUs of the task"), set.Megabytes("mem", 128, "memory of the task")
+	f.environment, f.labels = set.Variables("env", "environment variable"), set.Variables("labels", "label of the task")
 	f.secretVariables = cli.DefineSecretFlag(set)
 	f.group = set.Text("group", "", "group to which the task belongs, such as /lab (default: the only group of a deployer)")
 	f.app = set.Text("app", "", "app of Marathon whose settings the command uses, or a stopped member for its volumes")
@@ -335,12 +336,14 @@ func (f *executeFlags) check() error {
 		return fmt.Errorf("flags --detach and --interactive can't be used together; `troupe attach` connects to a running task with a terminal")
 	case *f.detach && *f.follow:
 		return fmt.Errorf("flags --detach and --follow can't be used together; `troupe logs --follow` prints the output of a running task")
+	case f.set.Changed("resources") && f.hasSize():
+		return fmt.Errorf("flag --resources can't be used with --cpus or --mem")
 	case !whole && *f.name == "":
 		return fmt.Errorf("flag --name is required")
 	case !whole && *f.shell && *f.command == "" && *f.image == "":
 		return fmt.Errorf("flag --command is required")
 	case whole:
-		for _, name := range []string{"name", "command", "env", "env_secret", "labels", "image", "appc_image", "docker_image", "volumes", "package"} {
+		for _, name := range []string{"name", "command", "cpus", "mem", "env", "env_secret", "labels", "image", "appc_image", "docker_image", "volumes", "package"} {
 			if f.set.Changed(name) {
 				return fmt.Errorf("flag --%s can't be used with --task or --task_group, which describe the whole task", name)
 			}
@@ -434,10 +437,16 @@ func (f *executeFlags) instancesOf(task *mesos.TaskInfo) []*mesos.TaskInfo {
 	return all
 }
 
+func (f *executeFlags) hasSize() bool { return f.set.Changed("cpus") || f.set.Changed("mem") }
+
 func (f *executeFlags) commandTask() (*mesos.TaskInfo, error) {
-	needed, err := resources.Parse(*f.resources, "*")
+	given, source := *f.resources, "flag --resources"
+	if f.hasSize() {
+		given, source = fmt.Sprintf("cpus:%f;mem:%f", *f.cpus, *f.mem), "flags --cpus and --mem"
+	}
+	needed, err := resources.Parse(given, "*")
 	if err != nil {
-		return nil, fmt.Errorf("flag --resources: %w", err)
+		return nil, fmt.Errorf("%s: %w", source, err)
 	}
 	task := &mesos.TaskInfo{
 		Name: f.name, TaskId: &mesos.TaskID{Value: f.name}, Resources: needed.Protos(),

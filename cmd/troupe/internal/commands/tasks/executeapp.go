@@ -44,7 +44,7 @@ const (
 // notWithApp are the flags whose values come from the app.
 var notWithApp = strings.Fields(`name resources shell instances exit_status task task_group labels containerizer docker_image appc_image networks
 	volumes rlimits effective_capabilities bounding_capabilities role checkpoint partition_aware framework_capabilities principal secret package
-	group image env_secret`)
+	group image env_secret cpus mem`)
 
 // runClient follows one run.
 type runClient struct {

@@ -1,7 +1,10 @@
 package tasks
 
 import (
+	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -9,26 +12,47 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
+	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 func newLogsCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{
-		Use:   "logs [FRAMEWORK] TASK",
-		Short: "Print the output of a task, running or finished",
-		Long: `Print the output of a task, running or finished: its standard output to standard output, and its standard error to standard error. For the
-name of an app, print the output of all its instances. With --since, --until or --grep, also search its finished instances.`,
-		Example: `  troupe logs web --since=10m
-  troupe logs web --previous --tail=20
+		Use:   "logs [FRAMEWORK] NAME",
+		Short: "Print the output of an app, a job, a project or a task",
+		Long: `Print the output of all instances of an app, of all apps of a Compose project or group, of the last run of a job, or of one task.
+Standard output goes to standard output, and standard error to standard error.
+
+With --since, --until or --grep, also search finished tasks. A project then includes its jobs.`,
+		Example: `  troupe logs shop/web --since=10m
+  troupe logs shop/web --previous --tail=20
+  troupe logs shop --follow
+  troupe logs shop/report
   troupe logs web.88 -f`,
-		Args: cli.Arguments(1, 2, "a task id, or a framework id and a task id"),
+		Args: cli.Arguments(1, 2, "the name of an app, a job, a project or a task"),
 	})
 	set := flags.On(command.Flags())
 	logs := taskoutput.DefineLogs(command)
-	cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+	marathon := apps.ClientOf(apps.MarathonService.DefineAddress(set))
+	marathon.Cluster = cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		framework, id := taskIn(args)
 		ctx, options := command.Context(), taskoutput.Of(command)
 		tasks, err := leader.FindTasks(ctx, framework, id)
+		if framework == "" && mayNameProject(id, tasks, err) {
+			isGroup, job, failure := findProjectOrJob(ctx, leader, id)
+			switch {
+			case failure != nil:
+				return failure
+			case isGroup:
+				return marathon.PrintLogs(command, leader, logs, id, true)
+			case job != "":
+				id = job
+				tasks, err = leader.FindTasks(ctx, "", id)
+			}
+		}
 		several, isSeveral := errors.AsType[*cli.SeveralTasks](err)
 		isName := isSeveral && several.SameName
 		current := func() error {
@@ -44,4 +68,35 @@ name of an app, print the output of all its instances. With --since, --until or 
 		return current()
 	})
 	return command
+}
+
+// mayNameProject reports whether the result of FindTasks has no task with exactly this ID or name. The name of a project is also the
+// beginning of the IDs of its tasks.
+func mayNameProject(name string, found []cli.TaskState, err error) bool {
+	several, isSeveral := errors.AsType[*cli.SeveralTasks](err)
+	switch {
+	case strings.Trim(name, ". ") == "": // often an unset variable, which must not select the root group
+		return false
+	case isSeveral:
+		return !several.SameName
+	case err != nil:
+		return cli.IsNotFound(err)
+	}
+	return found[0].ID != name && !slices.Contains(cli.ServiceNames(found[0].Name), name)
+}
+
+// findProjectOrJob reports whether the master knows tasks of apps in the group with this ID. It also returns the name of the job of the
+// scheduled Compose service with this ID, if that has run.
+func findProjectOrJob(ctx context.Context, leader cli.Endpoint, id string) (isGroup bool, job string, err error) {
+	id = appid.Absolute(id)
+	name := compose.JobName(id)
+	err = leader.EachTask(ctx, "", func(task cli.TaskState) error {
+		if app := tasklogs.AppOf(task.ID); app != "" && app != id && appid.Inside(app, id) {
+			isGroup = true
+		} else if task.Name == chronos.TaskPrefix+name {
+			job = name
+		}
+		return nil
+	})
+	return isGroup, job, err
 }

@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,11 +13,14 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 func newPsCommand() *cobra.Command {
@@ -31,8 +35,10 @@ master still keeps.`,
 	})
 	all := command.Flags().BoolP("all", "a", false, "include finished tasks; implies --long")
 	long := command.Flags().BoolP("long", "l", false, "list states and full ids")
+	asMesos := command.Flags().Bool("mesos", false, "print only the columns of mesos-ps")
+	command.Flags().Lookup("mesos").Hidden = true // The name mesos-ps sets it.
 	cli.WithLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
-		list := taskList{master: leader, out: bufio.NewWriter(command.OutOrStdout()), all: *all, long: *all || *long}
+		list := taskList{master: leader, out: bufio.NewWriter(command.OutOrStdout()), all: *all, long: *all || *long, asMesos: *asMesos}
 		return list.print(command.Context())
 	})
 	return command
@@ -44,8 +50,10 @@ type taskList struct {
 	master    cli.Endpoint
 	out       *bufio.Writer
 	all, long bool
+	asMesos   bool
 
 	hostnames map[string]string // by agent ID
+	names     map[string]string // the names of the hosts, by agent ID
 	usages    map[usageKey]usage
 	begun     func() // ends the progress message
 }
@@ -59,7 +67,7 @@ func (l *taskList) print(ctx context.Context) error {
 	if l.long {
 		longRow(l.out, "STATE", "FRAMEWORK ID", "SLAVE", "TASK ID")
 	} else {
-		row(l.out, "USER", "FRAMEWORK", "TASK", "SLAVE", "MEM", "TIME", "CPU (allocated)")
+		l.row("USER", "FRAMEWORK", "TASK", "SLAVE", "MEM", "TIME", "CPU (allocated)", "HOST", "APP OR JOB")
 	}
 	l.out.Flush()
 	l.begun = cli.ShowActivity(func() string { return "waiting for the list of tasks" })
@@ -87,9 +95,11 @@ func (l *taskList) prepare(ctx context.Context) ([]*masterv1.Response_GetFramewo
 		return nil, err
 	}
 	agents := answer.GetGetAgents().GetAgents()
-	l.hostnames = map[string]string{}
+	l.hostnames, l.names = map[string]string{}, map[string]string{}
 	for _, agent := range agents {
-		l.hostnames[agent.GetAgentInfo().GetId().GetValue()] = agent.GetAgentInfo().GetHostname()
+		info := agent.GetAgentInfo()
+		l.hostnames[info.GetId().GetValue()] = info.GetHostname()
+		l.names[info.GetId().GetValue()] = target.HostName(routing.HostName(info.GetAttributes(), info.GetHostname()))
 	}
 	if !l.long {
 		l.usages = measure(ctx, l.master, agents)
@@ -111,10 +121,19 @@ func (l *taskList) printTasks(ctx context.Context, framework *mesos.FrameworkInf
 		// Unreachable tasks have no usage data. mesos-ps omits them as well.
 		if !task.Ended() && task.State != mesos.TaskState_TASK_UNREACHABLE.String() {
 			u := l.usages[usageKey{id, task.Executor()}]
-			row(l.out, framework.GetUser(), framework.GetName(), task.Name, l.hostnames[task.AgentID], u.mem(), u.time(), u.cpus())
+			l.row(framework.GetUser(), framework.GetName(), task.Name, l.hostnames[task.AgentID], u.mem(), u.time(), u.cpus(),
+				l.names[task.AgentID], ownerOf(task))
 		}
 		return nil
 	})
+}
+
+// ownerOf returns the name of a task's app or job, as other commands accept it.
+func ownerOf(task cli.TaskState) string {
+	if job, isJob := strings.CutPrefix(task.Name, chronos.TaskPrefix); isJob {
+		return job
+	}
+	return cmp.Or(tasklogs.AppOf(task.ID), "-")
 }
 
 // usage is the usage of one executor in an agent's /monitor/statistics.
@@ -169,24 +188,27 @@ func measure(ctx context.Context, e cli.Endpoint, agents []*masterv1.Response_Ge
 	return usages
 }
 
-// widths are the column widths of mesos-ps. The last column is not limited.
+// widths are the column widths of mesos-ps, which has one more column without a limit.
 var widths = []int{10, 15, 20, 15, 18, 16}
 
-// row prints cells. Long texts are truncated with "...".
-func row(out io.Writer, cells ...string) {
+// row prints cells. As in mesos-ps, long texts in the first columns are truncated with "...".
+func (l *taskList) row(cells ...string) {
+	if l.asMesos {
+		cells = cells[:len(widths)+1]
+	}
 	var line strings.Builder
 	for i, cell := range cells {
 		cell = cli.Printable(cell)
-		if i == len(widths) {
-			line.WriteString(cell)
-			break
+		if i >= len(widths) {
+			fmt.Fprintf(&line, "%-15s  ", cell)
+			continue
 		}
 		if letters := []rune(cell); len(letters) >= widths[i] {
 			cell = string(letters[:widths[i]-4]) + "..."
 		}
 		fmt.Fprintf(&line, "%-*s", widths[i], cell)
 	}
-	fmt.Fprintln(out, strings.TrimRight(line.String(), " "))
+	fmt.Fprintln(l.out, strings.TrimRight(line.String(), " "))
 }
 
 // longRow prints complete cells. Only the last one can contain spaces.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -36,10 +37,20 @@ func newListCommand() *cobra.Command {
 
 func printVolumes(out io.Writer, found []volumes.ListedVolume) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "VOLUME\tSTATE\tHOST\tSIZE\tAPPS\tUSED\tSNAPSHOT")
+	header := "VOLUME\tSTATE\tHOST\tSIZE\tAPPS\tUSED\tSNAPSHOT"
+	// HOST is the agent's hostname, which is an address on hosts without a name in the DNS.
+	hasNames := slices.ContainsFunc(found, func(v volumes.ListedVolume) bool { return target.HostName(v.Host) != v.Host })
+	if hasNames {
+		header += "\tHOST NAME"
+	}
+	fmt.Fprintln(table, header)
 	for _, v := range found {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(v.ID), cli.Printable(v.State), cli.Printable(cmp.Or(v.Host, "-")), v.Limit(),
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s", cli.Printable(v.ID), cli.Printable(v.State), cli.Printable(cmp.Or(v.Host, "-")), v.Limit(),
 			cli.Printable(cmp.Or(strings.Join(v.Apps, ","), "-")), v.UsedSize(), v.SnapshotAge())
+		if hasNames {
+			fmt.Fprint(table, "\t", cli.Printable(cmp.Or(target.HostName(v.Host), "-")))
+		}
+		fmt.Fprintln(table)
 	}
 	err := table.Flush()
 	for _, v := range found {
