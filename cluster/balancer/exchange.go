@@ -28,6 +28,8 @@ type exchange struct {
 	site    siteKey
 	app     *appMetrics
 	passed  []*rules
+	// compresses is Route.Compress.
+	compresses bool
 	// A request with a body has either content or outcome.body.
 	content []byte
 
@@ -44,6 +46,10 @@ type exchange struct {
 
 // forward passes a request to an instance.
 func (p *Proxy) forward(w *outcome, r *http.Request, to *site, passed []*rules) {
+	if len(to.members) == 0 && to.route.StopMessage != "" {
+		p.sendStopMessage(w, r, to.route.StopMessage)
+		return
+	}
 	if !p.acquire(to.app, w.client.address, w.began) {
 		if r.ProtoMajor == 1 { // The connection would take the place that the request didn't get.
 			w.Header().Set("Connection", "close")
@@ -53,7 +59,10 @@ func (p *Proxy) forward(w *outcome, r *http.Request, to *site, passed []*rules) 
 		return
 	}
 	defer p.release(to.app, w.client.address)
+	to.app.activity.begun.Add(1)
+	defer to.app.activity.ended.Add(1)
 	x := &exchange{outcome: w, proxy: p, control: http.NewResponseController(w.ResponseWriter), request: r, site: to.siteKey, app: to.app, passed: passed}
+	x.compresses = to.route.Compress
 	defer x.end()
 	delete(w.Header(), "Connection") // An upgrade and interim responses keep the connection.
 	abortOn(x.prepareBody())
@@ -69,7 +78,11 @@ func (p *Proxy) forward(w *outcome, r *http.Request, to *site, passed []*rules) 
 		if x.conn == nil {
 			defer response.Body.Close()
 		}
-		x.relay(response)
+		if x.mayCompress(response) {
+			x.relayCompressed(response)
+		} else {
+			x.relay(response)
+		}
 	}
 }
 
@@ -101,6 +114,12 @@ func (x *exchange) send() (*http.Response, error) {
 	var sent time.Time // of the last attempt
 	for len(tried) < maxAttempts {
 		b := x.choose(tried, unsent)
+		if b == nil && len(tried) == 0 {
+			if obstacle := x.awaitInstance(); obstacle != nil {
+				return nil, obstacle
+			}
+			continue
+		}
 		if b == nil {
 			break
 		}

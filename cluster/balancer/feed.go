@@ -28,7 +28,7 @@ import (
 type Consumer interface {
 	// Use replaces the routes, which are by app ID, and the thumbprint for ACME challenges. It must not change them.
 	Use(routes map[string]*pb.Route, thumbprint string)
-	// Report sets the fields Busy, Down, Failing, Limited, Traffic, Recovered and Balancer.Haproxy of the next request.
+	// Report sets the fields Busy, Down, Failing, Limited, Idle, Waiting, Traffic, Recovered and Balancer.Haproxy of the next request.
 	Report(*pb.FetchRoutes)
 }
 
@@ -205,6 +205,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking),
 		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords), "kept": some(f.kept(time.Now())),
 		"recovered": some(report.Recovered), "failing": some(report.Failing), "limited": some(report.Limited),
+		"idle": some(report.Idle), "waiting": some(report.Waiting),
 		"extended": {"true"}, "reports_recovery": {"true"}, // Marathon 0.4.0 needs both.
 	}
 	if f.Transient {

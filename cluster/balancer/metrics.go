@@ -28,6 +28,7 @@ type appMetrics struct {
 	errors, retries prometheus.Counter
 	latency         prometheus.Observer
 	served          traffic.Counter
+	activity        activity
 	route           *pb.Route
 	versions        map[string]*versionMetrics
 }

@@ -48,6 +48,10 @@ type Proxy struct {
 	trusted   []netip.Prefix
 	// stopping makes responses close their connections.
 	stopping atomic.Bool
+	// reportNow makes the feed call Report without delay.
+	reportNow    func()
+	wakeTimeout  time.Duration
+	compressions atomic.Int64 // number of responses in relayCompressed
 	// connections contains each open *backendConnection, also those of WebSockets to backends that were released.
 	connections sync.Map
 
@@ -62,6 +66,7 @@ type table struct {
 	sites      map[siteKey]*site
 	sources    map[string]pb.Domain_Source // by domain
 	thumbprint string
+	replaced   chan struct{} // closed when the next table has been published
 }
 
 type siteKey struct{ name, path string }
@@ -95,7 +100,8 @@ func newProxy(log zerolog.Logger, maxRequests int, certified func(domain string)
 	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, verifier: newVerifier(), stall: stallTimeout, patience: defaultPatience, backends: map[string]*backend{}}
 	p.shares, p.loss = newShares(maxRequests), lossTimeout
 	p.failures = log.Sample(&zerolog.BurstSampler{Burst: failuresLogged, Period: time.Minute})
-	p.table.Store(&table{})
+	p.reportNow, p.wakeTimeout = func() {}, wakeTimeout
+	p.table.Store(&table{replaced: make(chan struct{})})
 	return p
 }
 
@@ -125,7 +131,9 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 			next.router.Add(domain.Name, domain.Path, one)
 		}
 	}
+	next.replaced = make(chan struct{})
 	p.table.Store(next)
+	defer close(former.replaced)
 	for _, b := range p.backends {
 		b.retired.Store(!used[b])
 	}
@@ -161,6 +169,7 @@ func (p *Proxy) Report(to *pb.FetchRoutes) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.reportActivity(time.Now(), to)
 	to.Limited = p.shares.limited(time.Now())
 	to.Traffic, to.Recovered = p.metrics.traffic(time.Now())
 	for address, b := range p.backends {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"html"
 	"io"
 	"maps"
 	"net"
@@ -178,17 +179,31 @@ func (x *exchange) sendFailure(err error) {
 		panic(http.ErrAbortHandler)
 	case errors.Is(err, errNoInstance):
 		status, text = http.StatusServiceUnavailable, "the app has no ready instance"
+	case errors.Is(err, errStillWaking):
+		status, text = http.StatusServiceUnavailable, err.Error()
+		x.Header().Set("Retry-After", wakeRetry)
 	default:
 		x.logFailure(err)
 	}
 	x.app.count(status, time.Since(x.began))
 	x.app.errors.Inc()
 	x.closeIfNeeded()
-	if strings.Contains(x.request.Header.Get("Accept"), "text/html") {
-		x.proxy.respondWith(x.outcome, status, "text/html; charset=utf-8", unavailablePage)
+	x.proxy.sendUnavailable(x.outcome, x.request, status, text, "This site can't be reached right now. Please try again in a moment.")
+}
+
+// sendStopMessage responds for an app that was stopped on purpose, so it counts no error.
+func (p *Proxy) sendStopMessage(w *outcome, r *http.Request, message string) {
+	w.Header().Set("Cache-Control", "no-store")
+	p.sendUnavailable(w, r, http.StatusServiceUnavailable, message, html.EscapeString(message))
+}
+
+// sendUnavailable sends a page with a paragraph of HTML to browsers, and a text to other clients.
+func (p *Proxy) sendUnavailable(w *outcome, r *http.Request, status int, text, paragraph string) {
+	if strings.Contains(r.Header.Get("Accept"), "text/html") {
+		p.respondWith(w, status, "text/html; charset=utf-8", unavailablePage+paragraph+"\n")
 		return
 	}
-	x.proxy.respond(x.outcome, status, text)
+	p.respond(w, status, text)
 }
 
 func (x *exchange) hasClientFailed() bool {
@@ -223,8 +238,7 @@ const unavailablePage = `<!doctype html>
 <meta name="color-scheme" content="light dark">
 <title>Temporarily unavailable</title>
 <h1>Temporarily unavailable</h1>
-<p>This site can't be reached right now. Please try again in a moment.
-`
+<p>`
 
 // closeIfNeeded ends the connection after the response if the next request on it can't be read safely, or if the
 // balancer is stopping.

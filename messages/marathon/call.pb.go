@@ -1441,7 +1441,9 @@ type AppChange struct {
 	Together bool `protobuf:"varint,11,opt,name=together" json:"together,omitempty"`
 	// The definition is an edit of this version. Only its differences from that version are made, and they must not conflict with later
 	// changes. This replaces the comparison of `versionInfo` and the rules for the number of instances in a file.
-	BaseVersion   string `protobuf:"bytes,50,opt,name=base_version,json=baseVersion" json:"base_version,omitempty"`
+	BaseVersion string `protobuf:"bytes,50,opt,name=base_version,json=baseVersion" json:"base_version,omitempty"`
+	// Only in the steps of operations; see StartOperation.message.
+	StopMessage   *string `protobuf:"bytes,60,opt,name=stop_message,json=stopMessage" json:"stop_message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1556,6 +1558,13 @@ func (x *AppChange) GetTogether() bool {
 func (x *AppChange) GetBaseVersion() string {
 	if x != nil {
 		return x.BaseVersion
+	}
+	return ""
+}
+
+func (x *AppChange) GetStopMessage() string {
+	if x != nil && x.StopMessage != nil {
+		return *x.StopMessage
 	}
 	return ""
 }
@@ -3710,7 +3719,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"keepImages\x12\x16\n" +
 	"\x06remove\x18\t \x03(\tR\x06remove\x12\x1a\n" +
 	"\bunlisted\x18\n" +
-	" \x03(\tR\bunlisted\"\xe3\x03\n" +
+	" \x03(\tR\bunlisted\"\x8d\x04\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3726,7 +3735,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	" \x03(\tR\n" +
 	"successors\x12\x1a\n" +
 	"\btogether\x18\v \x01(\bR\btogether\x12!\n" +
-	"\fbase_version\x182 \x01(\tR\vbaseVersion\"M\n" +
+	"\fbase_version\x182 \x01(\tR\vbaseVersion\x12(\n" +
+	"\fstop_message\x18< \x01(\tB\x05\xaa\x01\x02\b\x01R\vstopMessage\"M\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

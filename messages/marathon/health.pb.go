@@ -480,6 +480,51 @@ func (x *RoutedPortsDue) GetTaskId() string {
 	return ""
 }
 
+// scheduler to itself: repeat the failed checks of a task for which requests wait.
+type RecheckDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecheckDue) Reset() {
+	*x = RecheckDue{}
+	mi := &file_marathon_health_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecheckDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecheckDue) ProtoMessage() {}
+
+func (x *RecheckDue) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_health_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecheckDue.ProtoReflect.Descriptor instead.
+func (*RecheckDue) Descriptor() ([]byte, []int) {
+	return file_marathon_health_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RecheckDue) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
 var File_marathon_health_proto protoreflect.FileDescriptor
 
 const file_marathon_health_proto_rawDesc = "" +
@@ -521,6 +566,9 @@ const file_marathon_health_proto_rawDesc = "" +
 	"\fReadinessDue\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\")\n" +
 	"\x0eRoutedPortsDue\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\"%\n" +
+	"\n" +
+	"RecheckDue\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskIdBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
@@ -535,7 +583,7 @@ func file_marathon_health_proto_rawDescGZIP() []byte {
 	return file_marathon_health_proto_rawDescData
 }
 
-var file_marathon_health_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_marathon_health_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_marathon_health_proto_goTypes = []any{
 	(*ProbeDue)(nil),       // 0: troupe.marathon.ProbeDue
 	(*Probe)(nil),          // 1: troupe.marathon.Probe
@@ -543,6 +591,7 @@ var file_marathon_health_proto_goTypes = []any{
 	(*ProbeResponse)(nil),  // 3: troupe.marathon.ProbeResponse
 	(*ReadinessDue)(nil),   // 4: troupe.marathon.ReadinessDue
 	(*RoutedPortsDue)(nil), // 5: troupe.marathon.RoutedPortsDue
+	(*RecheckDue)(nil),     // 6: troupe.marathon.RecheckDue
 }
 var file_marathon_health_proto_depIdxs = []int32{
 	3, // 0: troupe.marathon.Probed.response:type_name -> troupe.marathon.ProbeResponse
@@ -564,7 +613,7 @@ func file_marathon_health_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_health_proto_rawDesc), len(file_marathon_health_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

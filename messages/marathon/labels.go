@@ -13,6 +13,7 @@ const (
 	RedirectLabel         = "TROUPE_REDIRECT"
 	PasswordLabel         = "TROUPE_PASSWORD"
 	AllowLabel            = "TROUPE_ALLOW"
+	CompressLabel         = "TROUPE_COMPRESS"
 	MinRunningTimeLabel   = "TROUPE_MIN_RUNNING_TIME"
 	PullPolicyLabel       = "TROUPE_PULL_POLICY"
 	RestartLabel          = "TROUPE_RESTART"
@@ -54,6 +55,7 @@ func AppLabels() []AppLabel {
 		{RedirectLabel, byUser, "lists names that redirect to the first domain"},
 		{PasswordLabel, byUser, "names a secret in the format of htpasswd, for basic authentication"},
 		{AllowLabel, byUser, "lists the networks of allowed clients"},
+		{CompressLabel, byUser, "is true if load balancers compress the app's responses"},
 		{MinRunningTimeLabel, byUser, "is how long a new instance without checks must run before it counts as ready, such as 30s"},
 		{PullPolicyLabel, byUserOrCompose, "is always, missing or never, and decides when a tag is resolved again"},
 		{RestartLabel, byUserOrCompose, "is always or on-failure; with on-failure, an instance that exits with 0 is not replaced"},

@@ -673,7 +673,9 @@ type StartOperation struct {
 	// For APPLY. Marathon adds the steps for the jobs of `group` itself.
 	Steps []*OperationStep `protobuf:"bytes,30,rep,name=steps" json:"steps,omitempty"`
 	// Only checks the request, also for deployments that are in the way of its later parts. The response has no operation.
-	DryRun        bool                    `protobuf:"varint,31,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,31,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
+	// For STOP: the text that visitors of the apps' domains get, until an instance is ready again.
+	Message       string                  `protobuf:"bytes,40,opt,name=message" json:"message,omitempty"`
 	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -834,6 +836,13 @@ func (x *StartOperation) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *StartOperation) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
 }
 
 func (x *StartOperation) GetCaller() *local.Caller {
@@ -2068,7 +2077,7 @@ var File_marathon_operation_proto protoreflect.FileDescriptor
 
 const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\x1a\x1breferences/references.proto\"\x8b\a\n" +
+	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\x1a\x1breferences/references.proto\"\xa5\a\n" +
 	"\x0eStartOperation\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.troupe.marathon.StartOperation.KindR\x04kind\x124\n" +
 	"\achanges\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x16\n" +
@@ -2090,7 +2099,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"deployment\x12<\n" +
 	"\brevision\x18\x14 \x01(\v2 .troupe.marathon.RevisionRequestR\brevision\x124\n" +
 	"\x05steps\x18\x1e \x03(\v2\x1e.troupe.marathon.OperationStepR\x05steps\x12\x17\n" +
-	"\adry_run\x18\x1f \x01(\bR\x06dryRun\x12,\n" +
+	"\adry_run\x18\x1f \x01(\bR\x06dryRun\x12\x18\n" +
+	"\amessage\x18( \x01(\tR\amessage\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
 	"\n" +
 	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +

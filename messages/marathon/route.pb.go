@@ -159,7 +159,11 @@ type FetchRoutes struct {
 	// Addresses of instances that have failed nearly all requests for at least a minute.
 	Failing []string `protobuf:"bytes,20,rep,name=failing" json:"failing,omitempty"`
 	// IDs of the apps that have exceeded their share of the balancer within the last minute.
-	Limited       []string `protobuf:"bytes,30,rep,name=limited" json:"limited,omitempty"`
+	Limited []string `protobuf:"bytes,30,rep,name=limited" json:"limited,omitempty"`
+	// IDs of the apps that aren't asleep, and have had no request in progress for Route.idle_seconds.
+	Idle []string `protobuf:"bytes,40,rep,name=idle" json:"idle,omitempty"`
+	// IDs of the apps with Route.idle_seconds for which requests wait.
+	Waiting       []string `protobuf:"bytes,41,rep,name=waiting" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -295,6 +299,20 @@ func (x *FetchRoutes) GetFailing() []string {
 func (x *FetchRoutes) GetLimited() []string {
 	if x != nil {
 		return x.Limited
+	}
+	return nil
+}
+
+func (x *FetchRoutes) GetIdle() []string {
+	if x != nil {
+		return x.Idle
+	}
+	return nil
+}
+
+func (x *FetchRoutes) GetWaiting() []string {
+	if x != nil {
+		return x.Waiting
 	}
 	return nil
 }
@@ -980,7 +998,15 @@ type Route struct {
 	// A balancer has reported that nearly all requests fail, and none has reported a recovery.
 	Failing bool `protobuf:"varint,5,opt,name=failing" json:"failing,omitempty"`
 	// The TCP ports, whose names have the form :8883, and the domains that only provide their certificate.
-	TcpDomains    []*Domain `protobuf:"bytes,30,rep,name=tcp_domains,json=tcpDomains" json:"tcp_domains,omitempty"`
+	TcpDomains []*Domain `protobuf:"bytes,30,rep,name=tcp_domains,json=tcpDomains" json:"tcp_domains,omitempty"`
+	// Autoscale.idle_seconds. Unless it is 0, requests wait while the route has no instance for them.
+	IdleSeconds int32 `protobuf:"varint,40,opt,name=idle_seconds,json=idleSeconds" json:"idle_seconds,omitempty"`
+	// The app has no instance until a request waits for it.
+	Asleep bool `protobuf:"varint,41,opt,name=asleep" json:"asleep,omitempty"`
+	// StartOperation.message
+	StopMessage string `protobuf:"bytes,42,opt,name=stop_message,json=stopMessage" json:"stop_message,omitempty"`
+	// Responses are compressed for the clients that accept it.
+	Compress      bool `protobuf:"varint,43,opt,name=compress" json:"compress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1055,6 +1081,34 @@ func (x *Route) GetTcpDomains() []*Domain {
 		return x.TcpDomains
 	}
 	return nil
+}
+
+func (x *Route) GetIdleSeconds() int32 {
+	if x != nil {
+		return x.IdleSeconds
+	}
+	return 0
+}
+
+func (x *Route) GetAsleep() bool {
+	if x != nil {
+		return x.Asleep
+	}
+	return false
+}
+
+func (x *Route) GetStopMessage() string {
+	if x != nil {
+		return x.StopMessage
+	}
+	return ""
+}
+
+func (x *Route) GetCompress() bool {
+	if x != nil {
+		return x.Compress
+	}
+	return false
 }
 
 type Domain struct {
@@ -2060,7 +2114,7 @@ var File_marathon_route_proto protoreflect.FileDescriptor
 
 const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12local/rights.proto\x1a\x15trouble/trouble.proto\"\xf9\x03\n" +
+	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12local/rights.proto\x1a\x15trouble/trouble.proto\"\xa7\x04\n" +
 	"\vFetchRoutes\x125\n" +
 	"\bbalancer\x18\x01 \x01(\v2\x19.troupe.marathon.BalancerR\bbalancer\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\tR\x04term\x12\x16\n" +
@@ -2077,7 +2131,9 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x04kept\x18\f \x03(\tR\x04kept\x12\x1c\n" +
 	"\trecovered\x18\r \x03(\tR\trecovered\x12\x18\n" +
 	"\afailing\x18\x14 \x03(\tR\afailing\x12\x18\n" +
-	"\alimited\x18\x1e \x03(\tR\alimited\"\x8e\x01\n" +
+	"\alimited\x18\x1e \x03(\tR\alimited\x12\x12\n" +
+	"\x04idle\x18( \x03(\tR\x04idle\x12\x18\n" +
+	"\awaiting\x18) \x03(\tR\awaiting\"\x8e\x01\n" +
 	"\rTrafficCounts\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\tR\x06canary\x12\x18\n" +
@@ -2135,7 +2191,7 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06routes\x18\x04 \x03(\v2\x16.troupe.marathon.RouteR\x06routes\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\"\x81\x02\n" +
+	"thumbprint\"\xfb\x02\n" +
 	"\x05Route\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x121\n" +
 	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\x12B\n" +
@@ -2143,7 +2199,11 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06canary\x18\x04 \x01(\tR\x06canary\x12\x18\n" +
 	"\afailing\x18\x05 \x01(\bR\afailing\x128\n" +
 	"\vtcp_domains\x18\x1e \x03(\v2\x17.troupe.marathon.DomainR\n" +
-	"tcpDomains\"\xb2\x03\n" +
+	"tcpDomains\x12!\n" +
+	"\fidle_seconds\x18( \x01(\x05R\vidleSeconds\x12\x16\n" +
+	"\x06asleep\x18) \x01(\bR\x06asleep\x12!\n" +
+	"\fstop_message\x18* \x01(\tR\vstopMessage\x12\x1a\n" +
+	"\bcompress\x18+ \x01(\bR\bcompress\"\xb2\x03\n" +
 	"\x06Domain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbackends\x18\x02 \x03(\tR\bbackends\x126\n" +

@@ -10,6 +10,12 @@ import (
 // IsComputed reports whether Marathon determines the number of an app's instances.
 func (a *App) IsComputed() bool { return a.GetEveryAgent() || a.GetAutoscale() != nil }
 
+// CanSleep reports whether an app has no instances while it gets no requests.
+func (a *App) CanSleep() bool { return a.GetAutoscale().GetIdleSeconds() > 0 }
+
+// IsAsleep reports whether an app has no instances until its next request.
+func (a *App) IsAsleep() bool { return a.CanSleep() && a.GetInstances() == 0 }
+
 // RunsItself reports whether an app consists only of its release. It is then a prerequisite of the apps that depend on
 // it, and runs before each of their new versions.
 func (a *App) RunsItself() bool {

@@ -24,9 +24,9 @@ const (
 // With several targets, the one that needs the most instances counts.
 type Autoscale struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Minimum number of instances. 0 requires url. Without it, this is 1.
+	// Minimum number of instances. 0 requires url or idleSeconds. Without it, this is 1.
 	Min *int32 `protobuf:"varint,1,opt,name=min" json:"min,omitempty"`
-	// Maximum number of instances. Example: 10
+	// Maximum number of instances. With only idleSeconds, this is 1. Example: 10
 	Max *int32 `protobuf:"varint,2,opt,name=max" json:"max,omitempty"`
 	// Target for the CPU usage of an instance, as a fraction of the app's cpus. Example: 0.7
 	Cpus *float64 `protobuf:"fixed64,3,opt,name=cpus" json:"cpus,omitempty"`
@@ -36,7 +36,10 @@ type Autoscale struct {
 	// Example: http://web:8000/queue
 	Url *string `protobuf:"bytes,5,opt,name=url" json:"url,omitempty"`
 	// Target for each instance's share of the number from url. Example: 100
-	PerInstance   *float64 `protobuf:"fixed64,6,opt,name=per_instance,json=perInstance" json:"per_instance,omitempty"`
+	PerInstance *float64 `protobuf:"fixed64,6,opt,name=per_instance,json=perInstance" json:"per_instance,omitempty"`
+	// Stop all instances after this time without requests. The next request for a domain of the app starts one. It requires min: 0.
+	// Example: 900
+	IdleSeconds   *int32 `protobuf:"varint,7,opt,name=idle_seconds,json=idleSeconds" json:"idle_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,6 +112,13 @@ func (x *Autoscale) GetUrl() string {
 func (x *Autoscale) GetPerInstance() float64 {
 	if x != nil && x.PerInstance != nil {
 		return *x.PerInstance
+	}
+	return 0
+}
+
+func (x *Autoscale) GetIdleSeconds() int32 {
+	if x != nil && x.IdleSeconds != nil {
+		return *x.IdleSeconds
 	}
 	return 0
 }
@@ -223,7 +233,9 @@ type MeasureLoad struct {
 	// Empty if no URL is read.
 	Url *string `protobuf:"bytes,5,opt,name=url" json:"url,omitempty"`
 	// The host:port to connect to instead of that in the URL, if the URL names an app.
-	Address       *string `protobuf:"bytes,6,opt,name=address" json:"address,omitempty"`
+	Address *string `protobuf:"bytes,6,opt,name=address" json:"address,omitempty"`
+	// Count the connections to the tasks, instead of reading their usage.
+	Connections   *bool `protobuf:"varint,7,opt,name=connections" json:"connections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -300,6 +312,13 @@ func (x *MeasureLoad) GetAddress() string {
 	return ""
 }
 
+func (x *MeasureLoad) GetConnections() bool {
+	if x != nil && x.Connections != nil {
+		return *x.Connections
+	}
+	return false
+}
+
 type LoadMeasured struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	AppId       *string                `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
@@ -312,7 +331,9 @@ type LoadMeasured struct {
 	// The number from the URL; absent after a failure.
 	Value *float64 `protobuf:"fixed64,6,opt,name=value" json:"value,omitempty"`
 	// Why data is missing; empty if all requests succeeded.
-	Failure       *string `protobuf:"bytes,7,opt,name=failure" json:"failure,omitempty"`
+	Failure *string `protobuf:"bytes,7,opt,name=failure" json:"failure,omitempty"`
+	// Only in response to MeasureLoad.connections: those from other containers that are open, or were closed in the last two minutes.
+	Connections   *int32 `protobuf:"varint,8,opt,name=connections" json:"connections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -394,6 +415,13 @@ func (x *LoadMeasured) GetFailure() string {
 		return *x.Failure
 	}
 	return ""
+}
+
+func (x *LoadMeasured) GetConnections() int32 {
+	if x != nil && x.Connections != nil {
+		return *x.Connections
+	}
+	return 0
 }
 
 // scheduler to itself: update the list of agents for apps with everyAgent.
@@ -622,14 +650,15 @@ var File_marathon_scaling_proto protoreflect.FileDescriptor
 
 const file_marathon_scaling_proto_rawDesc = "" +
 	"\n" +
-	"\x16marathon/scaling.proto\x12\x0ftroupe.marathon\"\x8a\x01\n" +
+	"\x16marathon/scaling.proto\x12\x0ftroupe.marathon\"\xad\x01\n" +
 	"\tAutoscale\x12\x10\n" +
 	"\x03min\x18\x01 \x01(\x05R\x03min\x12\x10\n" +
 	"\x03max\x18\x02 \x01(\x05R\x03max\x12\x12\n" +
 	"\x04cpus\x18\x03 \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\x04 \x01(\x01R\x03mem\x12\x10\n" +
 	"\x03url\x18\x05 \x01(\tR\x03url\x12!\n" +
-	"\fper_instance\x18\x06 \x01(\x01R\vperInstance\"P\n" +
+	"\fper_instance\x18\x06 \x01(\x01R\vperInstance\x12!\n" +
+	"\fidle_seconds\x18\a \x01(\x05R\vidleSeconds\"P\n" +
 	"\fMemberPolicy\x12\x1f\n" +
 	"\vshare_hosts\x18\x01 \x01(\bR\n" +
 	"shareHosts\x12\x1f\n" +
@@ -637,14 +666,15 @@ const file_marathon_scaling_proto_rawDesc = "" +
 	"commonName\"#\n" +
 	"\n" +
 	"MeasureDue\x12\x15\n" +
-	"\x06app_id\x18\x01 \x01(\tR\x05appId\"\xb0\x01\n" +
+	"\x06app_id\x18\x01 \x01(\tR\x05appId\"\xd2\x01\n" +
 	"\vMeasureLoad\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12 \n" +
 	"\vcorrelation\x18\x02 \x01(\x04R\vcorrelation\x12!\n" +
 	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\x12\x19\n" +
 	"\btask_ids\x18\x04 \x03(\tR\ataskIds\x12\x10\n" +
 	"\x03url\x18\x05 \x01(\tR\x03url\x12\x18\n" +
-	"\aaddress\x18\x06 \x01(\tR\aaddress\"\xb3\x01\n" +
+	"\aaddress\x18\x06 \x01(\tR\aaddress\x12 \n" +
+	"\vconnections\x18\a \x01(\bR\vconnections\"\xd5\x01\n" +
 	"\fLoadMeasured\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12 \n" +
 	"\vcorrelation\x18\x02 \x01(\x04R\vcorrelation\x12\x14\n" +
@@ -652,7 +682,8 @@ const file_marathon_scaling_proto_rawDesc = "" +
 	"\x04cpus\x18\x04 \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\x05 \x01(\x01R\x03mem\x12\x14\n" +
 	"\x05value\x18\x06 \x01(\x01R\x05value\x12\x18\n" +
-	"\afailure\x18\a \x01(\tR\afailure\"\v\n" +
+	"\afailure\x18\a \x01(\tR\afailure\x12 \n" +
+	"\vconnections\x18\b \x01(\x05R\vconnections\"\v\n" +
 	"\tCensusDue\"\x0f\n" +
 	"\rPreemptionDue\"\xbe\x01\n" +
 	"\n" +

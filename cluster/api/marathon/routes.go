@@ -76,7 +76,7 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"], Traffic: parseTraffic(query["traffic"]),
 		LackingPasswords: query["lacking_passwords"], UnusablePasswords: query["unusable_passwords"], Kept: query["kept"], Recovered: query["recovered"],
-		Failing: query["failing"], Limited: query["limited"],
+		Failing: query["failing"], Limited: query["limited"], Idle: query["idle"], Waiting: query["waiting"],
 	}
 	due := time.Now().Add(min(wait, heartbeatInterval))
 	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, request)

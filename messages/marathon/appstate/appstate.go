@@ -14,7 +14,8 @@ const (
 	Failing   = "failing" // A new instance of the deployment has failed, a failed instance isn't replaced, or instances keep failing.
 	Unhealthy = "unhealthy"
 	Deploying = "deploying"
-	Idle      = "idle" // Marathon has scaled the app to 0.
+	Idle      = "idle"     // Marathon has scaled the app to 0.
+	Sleeping  = "sleeping" // The next request starts an instance.
 	Suspended = "suspended"
 	Finished  = "finished"
 	Waiting   = "waiting" // Some instances are missing.
@@ -55,6 +56,8 @@ func Of(status *pb.AppStatus, isUnstable bool) string {
 	isAbandoned := status.Rollout.GetAbandoned() > 0
 	switch {
 	case deploying || isAbandoned:
+	case app.IsAsleep():
+		return Sleeping
 	case wanted == 0 && app.IsComputed():
 		return Idle
 	case wanted == 0:

@@ -39,7 +39,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 		excluded: "executorResources pod ports uris ipAddress storeUrls",
 	},
 	"troupe.marathon.Artifact":         {allowed: "uri extract executable cache destPath"},
-	"troupe.marathon.Autoscale":        {allowed: "min max cpus mem url perInstance"},
+	"troupe.marathon.Autoscale":        {allowed: "min max cpus mem url perInstance idleSeconds"},
 	"troupe.marathon.Check":            {allowed: "exec http tcp intervalSeconds timeoutSeconds delaySeconds"},
 	"troupe.marathon.Command":          {allowed: "value argv"},
 	"troupe.marathon.Container":        {allowed: "type docker volumes portMappings", excluded: "linuxInfo"},
