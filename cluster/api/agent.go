@@ -68,6 +68,8 @@ type AgentConfig struct {
 	DiskSpace func() (used, total uint64, err error)
 	// Sampler returns a function that measures only the CPU time and the working set of a container, or nil; optional.
 	Sampler func(id *mesos.ContainerID, pid uint32) func() (statistics *mesos.ResourceStatistics, workingSet uint64, err error)
+	// Connections counts the connections that other containers have opened to one; optional.
+	Connections func(container string) (int, error)
 	// Heartbeat is the interval of heartbeats in the output streams of containers; 0: 30 seconds.
 	Heartbeat time.Duration
 	// LaunchSteps returns the steps of a container's launch, which /task-usage contains; optional.
@@ -217,7 +219,7 @@ func (a *Agent) prepare() {
 		Metrics: a.Metrics, Containers: a.config.Containers, Heartbeat: a.config.Heartbeat, BodyLimit: a.config.BodyLimit, Access: a.config.Access,
 	}
 	a.archives = &volumearchive.Server{Volumes: a.config.Volumes, Recovered: a.recovered, Log: a.config.Log}
-	a.usage = &usage.History{Sampler: a.config.Sampler, Meter: usage.Meter{
+	a.usage = &usage.History{Sampler: a.config.Sampler, Connections: a.config.Connections, Meter: usage.Meter{
 		View: a.view, Containers: a.config.Containers, MemoryGroup: a.config.MemoryGroup,
 	}}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 )
 
-const usageHistoryHelp = "Samples of the resource usage of tasks in the last hour: framework_id=ID, and task_id=ID for each task. samples=N limits them to the latest."
+const usageHistoryHelp = "Samples of the resource usage of tasks in the last hour: framework_id=ID, and task_id=ID for each task. samples=N limits them to the latest. " +
+	"connections=true returns the number of connections from other containers instead."
 
 // usageHistory collects the samples of tasks from their agents. Agents that don't respond are omitted.
 func (m *Master) usageHistory(w http.ResponseWriter, r *http.Request) {
@@ -31,7 +32,9 @@ func (m *Master) usageHistory(w http.ResponseWriter, r *http.Request) {
 	}
 	paths := map[string]string{}
 	for agent, tasks := range byAgent {
-		paths[agent] = "/usage-history?" + url.Values{"framework_id": {query.Framework}, "task_id": tasks, "samples": {strconv.Itoa(query.Samples)}}.Encode()
+		paths[agent] = "/usage-history?" + url.Values{
+			"framework_id": {query.Framework}, "task_id": tasks, "samples": {strconv.Itoa(query.Samples)}, "connections": {strconv.FormatBool(query.Connections)},
+		}.Encode()
 	}
 	all := usage.Histories{Interval: usage.Interval.Seconds(), Tasks: []usage.TaskHistory{}}
 	for _, response := range agentapi.Collect[usage.Histories](m.toAgents, r, paths) {

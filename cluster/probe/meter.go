@@ -69,16 +69,23 @@ func (m Meter) measure(request *pb.MeasureLoad) *pb.LoadMeasured {
 	return measured
 }
 
-// addUsage adds the usage of the tasks that have recent samples.
+// addUsage adds the usage of the tasks that have recent samples, or the connections of all tasks.
 func (m Meter) addUsage(ctx context.Context, request *pb.MeasureLoad, measured *pb.LoadMeasured) error {
+	counted := 0
 	for tasks := range slices.Chunk(request.TaskIds, tasksPerRequest) {
 		var histories usage.Histories
 		query := url.Values{"framework_id": {request.GetFrameworkId()}, "task_id": tasks, "samples": {strconv.Itoa(averagedSamples)}}
+		if request.GetConnections() {
+			query.Set("connections", "true")
+		}
 		if err := m.Master(ctx, "/usage-history?"+query.Encode(), &histories); err != nil {
 			// The query would make the message too long to read.
 			return errors.New("read the usage from the master: " + strings.ReplaceAll(err.Error(), "?"+query.Encode(), ""))
 		}
 		for _, task := range histories.Tasks {
+			if task.Connections != nil {
+				counted, measured.Connections = counted+1, new(measured.GetConnections()+int32(*task.Connections))
+			}
 			if len(task.Times) == 0 || time.Since(time.Unix(int64(slices.Max(task.Times)), 0)) > sampleLifetime {
 				continue
 			}
@@ -86,6 +93,9 @@ func (m Meter) addUsage(ctx context.Context, request *pb.MeasureLoad, measured *
 			measured.Cpus = new(measured.GetCpus() + fractionOf(task.CPUs, task.CPUsRequested))
 			measured.Mem = new(measured.GetMem() + fractionOf(task.Mem, task.MemRequested))
 		}
+	}
+	if request.GetConnections() && counted < len(request.TaskIds) {
+		return fmt.Errorf("the agents report nothing for %d of %d instances", len(request.TaskIds)-counted, len(request.TaskIds))
 	}
 	return nil
 }

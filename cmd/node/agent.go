@@ -243,6 +243,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		},
 		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
+		Connections: options.Network.Connections,
 		DiskSpace:   func() (uint64, uint64, error) { return diskSpace(config.WorkDir) },
 		Sampler: func(id *mesos.ContainerID, pid uint32) func() (*mesos.ResourceStatistics, uint64, error) {
 			return cgroups.Sampler(options.Cgroups.Hierarchy, id, pid)

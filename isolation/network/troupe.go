@@ -28,6 +28,15 @@ const internalLabel = "internal"
 type Router interface {
 	Join(ctx context.Context, joining *local.Attachment) (gateway netip.Addr, err error)
 	Leave(ctx context.Context, id string)
+	Connections(id string) (int, error)
+}
+
+// Connections counts the connections that other containers have opened to one on the network "troupe".
+func (o Options) Connections(id string) (int, error) {
+	if o.Router == nil {
+		return 0, nil
+	}
+	return o.Router.Connections(id)
 }
 
 // Defines reports whether a CNI configuration has a name. It then replaces the built-in network of that name.

@@ -27,6 +27,8 @@ type History struct {
 	Meter
 	// Sampler returns a cheap way to measure a container with this first process, or nil; optional.
 	Sampler func(id *mesos.ContainerID, pid uint32) sampler
+	// Connections counts the connections that other containers have opened to one; optional.
+	Connections func(container string) (int, error)
 
 	samplers map[string]sampler // by container ID; used only by Run
 
@@ -123,6 +125,8 @@ type TaskHistory struct {
 	CPUs          []float32 `json:"cpus"`
 	Mem           []float32 `json:"mem"` // in bytes
 	Throttled     []float32 `json:"throttled"`
+	// Connections replaces the samples if the query asks for it.
+	Connections *int `json:"connections,omitempty"`
 }
 
 // Histories is the response of /usage-history.
@@ -137,6 +141,8 @@ type Query struct {
 	Tasks     []string
 	// Samples is the number of latest samples to return.
 	Samples int
+	// Connections asks for the present number of connections from other containers.
+	Connections bool
 }
 
 // maxTasks is the maximum number of tasks in a request, whose IDs have to fit into a URL.
@@ -146,6 +152,7 @@ const maxTasks = 200
 func ParseQuery(r *http.Request) (Query, *web.Refusal) {
 	query := r.URL.Query() // web.Query keeps only one value
 	q := Query{Framework: query.Get("framework_id"), Tasks: query["task_id"], Samples: int(keep/Interval) + 1}
+	q.Connections = query.Get("connections") == "true"
 	if q.Framework == "" || len(q.Tasks) == 0 || len(q.Tasks) > maxTasks {
 		return q, web.BadRequest("/usage-history requires framework_id, and task_id 1 to %d times.", maxTasks)
 	}
@@ -179,7 +186,11 @@ func (h *History) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if owner, _ := h.View.OwnerOf(task.ContainerId.GetValue()); !who.MayFor(rights.ViewContainer, owner) {
 			continue
 		}
-		if one := h.of(taskKey{query.Framework, id}, query.Samples); one != nil {
+		if query.Connections && h.Connections != nil {
+			if count, err := h.Connections(task.ContainerId.GetValue()); err == nil {
+				response.Tasks = append(response.Tasks, TaskHistory{FrameworkID: query.Framework, TaskID: id, Connections: &count})
+			}
+		} else if one := h.of(taskKey{query.Framework, id}, query.Samples); one != nil {
 			requested := resources.New(task.Task.Resources...)
 			one.CPUsRequested, one.MemRequested = requested.CPUs().Float(), requested.Mem().Float()*(1<<20)
 			response.Tasks = append(response.Tasks, *one)
