@@ -24,6 +24,7 @@ type app struct {
 	former    []*demand  // for those with former configurations; see formerqueue.go
 	coverage  *coverage  // only with everyAgent
 	scaler    *scaler    // only with autoscale
+	sleeper   *sleeper   // only with autoscale.idleSeconds
 	set       *memberSet // only with members
 	vacant    []string   // IDs of the next tasks of instances that have no task now
 	ready     int32      // number of ready instances of the current configuration when failures were last considered

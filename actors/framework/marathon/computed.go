@@ -11,7 +11,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// Marathon computes the number of instances of some apps, from their load (autoscale.go) or from the agents
+// Marathon computes the number of instances of some apps, from their load (autoscale.go), their requests (sleep.go) or the agents
 // (everyagent.go). It writes the number into the stored definition, so everything else treats it like any other number.
 // This creates no version, which would displace the history for rollbacks, and no deployment, which would lock the app.
 
@@ -38,6 +38,7 @@ func (m *Marathon) resize(s *framework.Session, a *app, instances int32, reason 
 
 // followPolicies starts or ends the work for the fields everyAgent, autoscale and priority after an app has changed.
 func (m *Marathon) followPolicies(s *framework.Session, a *app) {
+	a.followSleep()
 	if a.level == 0 && a.coverage == nil && a.scaler == nil && m.preemption.apps.Len() == 0 {
 		return // Each of these fields gives an app a level.
 	}
@@ -48,7 +49,7 @@ func (m *Marathon) followPolicies(s *framework.Session, a *app) {
 
 // scalingNotes explains the number of an app's instances; nil if only clients determine it.
 func (m *Marathon) scalingNotes(s *framework.Session, a *app) []*pb.ScalingNote {
-	return slices.Concat(m.coverageNotes(a), a.autoscaleNotes(), m.healthNotes(a), m.memberNotes(s, a), m.priorityNotes(s, a))
+	return slices.Concat(m.coverageNotes(a), a.autoscaleNotes(), m.sleepNotes(s, a), m.healthNotes(a), m.memberNotes(s, a), m.priorityNotes(s, a))
 }
 
 func scalingNote(kind, text, advice string) *pb.ScalingNote {

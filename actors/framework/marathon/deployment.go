@@ -100,6 +100,8 @@ func (m *Marathon) locked(changes []definition.Change) *pb.Refused {
 // canceled.
 func (m *Marathon) deploy(s *framework.Session, changes []definition.Change, group string, minRunning *durationpb.Duration) *pb.Deployment {
 	definition.KeepComputedNumbers(changes...)
+	m.wakeForUpdates(s, changes)
+	m.keepStopMessages(changes)
 	minimums := map[string]*durationpb.Duration{}
 	for _, c := range changes {
 		if minimum := m.minRunningTime(c, minRunning); minimum > 0 && !c.Unchanged() {

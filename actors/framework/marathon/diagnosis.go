@@ -118,7 +118,12 @@ func (d *diagnosis) hasEndedWell() bool {
 func (d *diagnosis) explainEnd() {
 	def, status := d.status.App, d.status
 	switch wanted := def.GetInstances(); {
+	case def.IsAsleep():
+		d.note(appstate.Sleeping, "it is sleeping; the next request for one of its domains starts it")
 	case wanted == 0 && def.IsComputed():
+	case wanted == 0 && d.ingress.StopMessage(d.id) != "":
+		d.note("suspended", fmt.Sprintf("it is stopped, and visitors get the message %q", d.ingress.StopMessage(d.id))).
+			Then("Start it", reason.Start, d.id)
 	case wanted == 0 && len(status.UnusedVolumes) > 0:
 		d.note("suspended", "it is scaled to 0 instances").Advise("Decide which volume it should use before you start it.")
 	case wanted == 0 && def.RunsItself():

@@ -46,7 +46,7 @@
 //	operations             operations.go, revisions.go, steps.go, rollback.go
 //	requests               change.go, group.go, declare.go, access.go, limits.go, confined.go, gift.go
 //	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go, rollback.go, stall.go, watch.go
-//	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go
+//	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go, sleep.go, maintenance.go
 //	members of databases   member.go, primary.go, memberhealth.go, memberrun.go
 //	waiting tasks          demand.go, queue.go, formerqueue.go, role.go, volumewait.go
 //	running tasks          health.go, readiness.go, visitor.go, unreachable.go, move.go, run.go

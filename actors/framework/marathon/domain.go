@@ -76,7 +76,11 @@ func (r routedApps) Serve(id string, targets []*ingress.Target) {
 			return ingress.Variant{Definition: definition, Unmet: cmp.Or(latest.unmet, protectionOf(definition, own, target.Secure).unmet)}
 		}
 		target.HSTS = latest.hsts
-		for _, i := range a.serving(target.Domain) {
+		serving := a.serving(target.Domain)
+		if r.m.closing.Has(id) {
+			serving = nil
+		}
+		for _, i := range serving {
 			if last := len(target.Variants) - 1; last < 0 || target.Variants[last].Definition != i.routedAs() {
 				target.Variants = append(target.Variants, variantOf(i.routedAs()))
 			}
@@ -295,7 +299,7 @@ func checkDomainPort(p *refusal.Problems, definition *pb.App, spec ingress.Domai
 }
 
 func checkRoutingLabels(p *refusal.Problems, definition *pb.App, specs []ingress.Domain) {
-	for _, label := range []string{pb.CertificateLabel, pb.PasswordLabel, pb.AllowLabel, pb.StripPathLabel, pb.RedirectLabel} {
+	for _, label := range []string{pb.CertificateLabel, pb.PasswordLabel, pb.AllowLabel, pb.StripPathLabel, pb.RedirectLabel, pb.CompressLabel} {
 		at, value := "/labels/"+label, definition.GetLabels()[label]
 		var err error
 		switch {
@@ -306,7 +310,7 @@ func checkRoutingLabels(p *refusal.Problems, definition *pb.App, specs []ingress
 			err = secrets.CheckScope(value, appid.Parent(definition.GetId()), definition.GetConfined())
 		case label == pb.AllowLabel:
 			_, err = pb.ParseNetworks(value)
-		case label == pb.StripPathLabel && value != "true" && value != "false":
+		case (label == pb.StripPathLabel || label == pb.CompressLabel) && value != "true" && value != "false":
 			p.Add(at, "expected true or false")
 		}
 		if err != nil {

@@ -129,14 +129,20 @@ func (m *Marathon) probeDue(s *framework.Session, msg *pb.ProbeDue) {
 	if i == nil || i.record.GetKilling() || !i.runs() && !i.isUnreachable() {
 		return
 	}
-	definition, checks := m.checksOf(i)
+	_, checks := m.checksOf(i)
 	check := checks[msg.Check]
 	m.probeAfter(s, i, check, msg, s.Now().Sub(i.started.time()), values.Seconds(check.GetIntervalSeconds()))
-	if !i.runs() {
-		return
+	if i.runs() {
+		m.checkHealth(s, i, msg.Check)
 	}
+}
+
+// checkHealth performs the health check with this index.
+func (m *Marathon) checkHealth(s *framework.Session, i *instance, n int32) {
+	definition, checks := m.checksOf(i)
+	check := checks[n]
 	i.probe(s, definition, &pb.Probe{
-		TaskId: msg.TaskId, Check: msg.Check, Protocol: check.GetProtocol(), Path: check.GetPath(),
+		TaskId: i.taskID, Check: n, Protocol: check.GetProtocol(), Path: check.GetPath(),
 		Address:        i.address(definition, check.Port, check.PortIndex, check.GetPortName()),
 		Origin:         m.checkOrigin(i, definition, check.Port, check.PortIndex, check.GetPortName()),
 		TimeoutSeconds: check.GetTimeoutSeconds(), IgnoreHttp1Xx: check.GetIgnoreHttp1Xx(),
@@ -197,8 +203,12 @@ func (m *Marathon) probed(s *framework.Session, msg *pb.Probed) {
 		m.ingress.Probed(&m.journal, msg)
 		return
 	}
-	switch i := m.instances[msg.TaskId]; {
-	case i == nil || !i.runs():
+	i := m.instances[msg.TaskId]
+	if i == nil || !i.runs() {
+		return
+	}
+	defer m.recheckSoon(s, i)
+	switch {
 	case msg.RoutedPort:
 		m.processRoutedPort(s, i, msg)
 	case msg.Readiness:

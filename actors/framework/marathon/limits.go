@@ -151,7 +151,7 @@ func usageOfApp(a *pb.App, size int) confine.Usage {
 	if a == nil {
 		return confine.Usage{}
 	}
-	instances := int64(max(0, a.GetInstances(), a.GetAutoscale().GetMax()))
+	instances := int64(max(0, a.GetInstances(), definition.MaximumOf(a.GetAutoscale())))
 	if a.GetEveryAgent() { // The admins of / determine the number of agents.
 		instances = 1
 	}

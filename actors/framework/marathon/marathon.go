@@ -79,6 +79,7 @@ type Marathon struct {
 	preemption                  preemption
 	demands                     framework.Demands
 	autoscaled                  ordered.Map[string, *app] // apps with a scaler, by ID
+	closing                     ordered.Map[string, bool] // IDs of apps that are about to sleep; see sleep.go
 	rounds                      uint64                    // of all scalers
 	connected                   bool                      // to the master
 	// rolesChanged: roles may have been added, or are not used any more. The master knows the subscribed roles.
@@ -326,7 +327,10 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.InfoFound{FrameworkId: s.FrameworkID().GetValue(), MasterUrl: m.masterURL})
 	case *pb.FindMetrics:
 		m.findMetrics(s)
-	case *pb.FetchRoutes, *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.FindPasswords, *pb.ForgetBalancers, *pb.CertificateTended:
+	case *pb.FetchRoutes:
+		m.ingress.Receive(s, &m.journal, msg)
+		m.followRequests(s, msg)
+	case *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.FindPasswords, *pb.ForgetBalancers, *pb.CertificateTended:
 		m.ingress.Receive(s, &m.journal, msg)
 	case *pb.RenewCertificates:
 		m.renewCertificates(s, msg)
@@ -338,6 +342,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.measureDue(s, msg)
 	case *pb.LoadMeasured:
 		m.loadMeasured(s, msg)
+		m.connectionsCounted(s, msg)
 	case *pb.CensusDue:
 		m.inventoryDue(s)
 	case *local.DeadlineDue:
@@ -363,6 +368,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.probeDue(s, msg)
 	case *pb.RoutedPortsDue:
 		m.routedPortsDue(s, msg.TaskId)
+	case *pb.RecheckDue:
+		m.recheckDue(s, msg.TaskId)
 	case *pb.ReadinessDue:
 		m.readinessDue(s, msg.TaskId)
 	case *pb.MinRunningDue:
@@ -398,6 +405,7 @@ func (m *Marathon) settle(s *framework.Session) {
 			m.noteProgress(id)
 			m.appChanged(id)
 			m.noteShortfall(s, id)
+			m.endMaintenance(id)
 			m.ingress.Reroute(id, m.apps.Get(id).definition())
 		}
 		m.advance(s)

@@ -60,6 +60,9 @@ var operationKinds = map[string]pb.StartOperation_Kind{
 // maxTimeoutSeconds keeps the timeout of an operation within the range of durations.
 const maxTimeoutSeconds = 1e9
 
+// maxStopMessage limits what each load balancer keeps for a stopped app, in bytes.
+const maxStopMessage = 1000
+
 // defaultMinRunningTime applies to operations without the parameter minRunningTime. Without it, a version that crashes at once would
 // replace all instances of an app without checks, and count as a success.
 const defaultMinRunningTime = 10 * time.Second
@@ -67,6 +70,7 @@ const defaultMinRunningTime = 10 * time.Second
 func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Kind, Group, Version, Base, Deployment     string
+		Message                                    string
 		Definitions, Steps                         []json.RawMessage
 		Apps, Remove, Profiles, Secrets, Revocable []string
 		Rollback                                   *bool
@@ -92,6 +96,9 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	case body.Together && kind != pb.StartOperation_RESTART:
 		sendError(w, http.StatusUnprocessableEntity, "together: only for an operation of the kind restart")
 		return
+	case body.Message != "" && kind != pb.StartOperation_STOP, len(body.Message) > maxStopMessage:
+		sendError(w, http.StatusUnprocessableEntity, fmt.Sprintf("message: expected at most %d bytes, in an operation of the kind stop", maxStopMessage))
+		return
 	case body.Definitions != nil && !hasChanges, body.Remove != nil && kind != pb.StartOperation_APPLY:
 		sendError(w, http.StatusUnprocessableEntity, "An operation of the kind "+body.Kind+" can't have definitions or remove")
 		return
@@ -99,7 +106,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	request := &pb.StartOperation{
 		Kind: kind, Apps: web.Convert(body.Apps, appid.Absolute), Remove: web.Convert(body.Remove, appid.Absolute), Group: body.Group, Version: body.Version,
 		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Together: body.Together,
-		DryRun:   body.DryRun,
+		DryRun: body.DryRun, Message: body.Message,
 		Rollback: body.Rollback != nil && *body.Rollback, RollbackIfHarmless: body.Rollback == nil, Deployment: body.Deployment,
 		Timeout: durationpb.New(time.Duration(min(max(body.TimeoutSeconds, 0), maxTimeoutSeconds) * float64(time.Second))),
 	}

@@ -117,6 +117,10 @@ func (o *operation) planStop() *pb.Refused {
 	if refused != nil {
 		return refused
 	}
+	hasDomain := func(app *pb.AppStatus) bool { return app.App.GetLabels()[pb.DomainLabel] != "" }
+	if o.Request.Message != "" && !slices.ContainsFunc(apps, hasDomain) {
+		return refuse(invalid, "Nothing was stopped, because no visitor would see the message: only apps with a domain can show one")
+	}
 	slices.Reverse(apps)
 	var prepared []int32
 	if gated := o.gatedDeployments(apps); gated != nil && o.Request.Settings.GetForce() {
@@ -132,8 +136,10 @@ func (o *operation) planStop() *pb.Refused {
 			o.note(pb.Note_COMPUTED, id)
 		case isFinishedTool(app): // Scaling would make Marathon forget that it has run.
 			t.Goal = pb.Target_NONE
-		case app.App.GetInstances() > 0 || prepared != nil: // An abort can restore its instances.
-			t.Change, changed = scaling(id, 0), append(changed, id)
+		case app.App.GetInstances() > 0 || prepared != nil, o.Request.Message != "" && hasDomain(app): // An abort can restore its instances.
+			if t.Change, changed = scaling(id, 0), append(changed, id); hasDomain(app) {
+				t.Change.StopMessage = new(o.Request.Message)
+			}
 		}
 		part := &pb.Part{Targets: []*pb.Target{t}, After: slices.Clone(prepared)}
 		for j, other := range apps[:i] {

@@ -130,11 +130,16 @@ func (c Change) requestedInstances() *int32 {
 func KeepComputedNumbers(changes ...Change) {
 	for _, c := range changes {
 		if !c.After.IsComputed() {
+			if c.endsSleep() {
+				SetInstances(c.After, 1)
+			}
 			continue
 		}
 		instances := c.Before.GetInstances()
 		if c.requestedInstances() != nil {
 			instances = c.After.GetInstances()
+		} else if c.After.CanSleep() && c.needsTrial() {
+			instances = max(instances, 1)
 		}
 		if policy := c.After.GetAutoscale(); policy != nil {
 			instances = WithinRange(policy, instances)
@@ -143,6 +148,19 @@ func KeepComputedNumbers(changes ...Change) {
 			SetInstances(c.After, instances)
 		}
 	}
+}
+
+// needsTrial reports whether only a new instance can show that the change works.
+func (c Change) needsTrial() bool {
+	return c.Before == nil || c.Restart || c.Resumes || c.OtherImage || !equalDefinitions(c.Before, c.After)
+}
+
+// endsSleep reports whether a change removes the autoscale of a sleeping app, and would stop it without asking for that.
+func (c Change) endsSleep() bool {
+	if !c.Before.IsAsleep() || !c.Defines() || c.After.GetInstances() > 0 {
+		return false
+	}
+	return !slices.Contains(c.Asked.Fields, "instances") || c.Asked.App.GetInstances() > 0
 }
 
 // AdjustMembers makes the numbers of instances and members equal after a client has changed one of them. A stopped app keeps its members,
@@ -174,7 +192,7 @@ func CheckRequestedInstances(p *refusal.Problems, c Change) {
 		p.Add("/instances", "%s runs on every agent, so the number can't be set; leave it out, and select agents with constraints", c.ID)
 	case WithinRange(policy, requested) != requested:
 		p.Add("/instances", "%s scales automatically from %d to %d instances, not %d; leave the number out, or change autoscale",
-			c.ID, MinimumOf(policy), policy.GetMax(), requested)
+			c.ID, MinimumOf(policy), MaximumOf(policy), requested)
 	}
 }
 

@@ -65,7 +65,7 @@ func clearPolicies(a *pb.App) *pb.App {
 // policyLabels don't affect instances that have started. Changing them replaces no tasks.
 var policyLabels = []string{
 	pb.RestartLabel, pb.StartAfterLabel, pb.RetriesLabel, pb.OptionalLabel, pb.PullPolicyLabel, pb.PublishedPortsLabel, pb.ProfilesLabel, pb.EntrypointArgsLabel,
-	pb.NetworksLabel,
+	pb.NetworksLabel, pb.CompressLabel,
 	local.CheckStartIntervalLabel,
 }
 

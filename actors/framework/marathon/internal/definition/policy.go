@@ -28,9 +28,22 @@ func MinimumOf(policy *pb.Autoscale) int32 {
 	return *policy.Min
 }
 
+// MaximumOf returns the highest number of instances that a policy allows.
+func MaximumOf(policy *pb.Autoscale) int32 {
+	if policy.GetIdleSeconds() > 0 && !HasTarget(policy) {
+		return 1
+	}
+	return policy.GetMax()
+}
+
+// HasTarget reports whether a policy, which can be nil, depends on the load.
+func HasTarget(policy *pb.Autoscale) bool {
+	return policy != nil && (ReadsUsage(policy) || policy.Url != nil)
+}
+
 // WithinRange returns the nearest number of instances that a policy allows.
 func WithinRange(policy *pb.Autoscale, instances int32) int32 {
-	return max(MinimumOf(policy), min(instances, policy.GetMax()))
+	return max(MinimumOf(policy), min(instances, MaximumOf(policy)))
 }
 
 // ReadsUsage reports whether a policy depends on the use of CPUs or memory.

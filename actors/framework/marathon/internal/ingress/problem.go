@@ -54,6 +54,12 @@ func (g *Ingress) Restore(now time.Time, out *journal.Journal, entry *local.Entr
 		g.problems.Set(problemKey(problem), problem)
 	case strings.HasPrefix(entry.Key, keyFailing+"/"):
 		g.failing.Set(strings.TrimPrefix(entry.Key, keyFailing), true)
+	case strings.HasPrefix(entry.Key, keyStopMessage+"/"):
+		stopped := &pb.Route{}
+		if err := journal.Read(entry, stopped); err != nil {
+			return err
+		}
+		g.stopMessages.Set(stopped.AppId, stopped.StopMessage)
 	default: // An earlier version has stored a lost task.
 		out.Forget(entry.Key)
 	}

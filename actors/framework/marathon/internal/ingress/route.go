@@ -1,6 +1,6 @@
 // Package ingress contains what load balancers need to serve the domains of Marathon's apps: routes and certificates. All of
-// it follows from the apps, from the stored certificates and from the requests of balancers. Only the known balancers (roster.go)
-// and the open problems (problem.go) are stored.
+// it follows from the apps, from the stored certificates and from the requests of balancers. Only the known balancers (roster.go),
+// the open problems (problem.go) and the messages of stopped apps (maintenance.go) are stored.
 //
 // The scheduler reports changed apps, passes on the messages of balancers and of the Certifier, and ends each turn with Settle:
 //
@@ -75,7 +75,9 @@ type Ingress struct {
 	roster    ordered.Map[string, *rosterEntry]      // by rosterKey
 	problems  ordered.Map[string, *pb.ProblemRecord] // by problemKey
 	failing   ordered.Map[string, bool]              // IDs of the apps with Route.Failing
-	vacancies ordered.Map[string, *vacancy]          // by Domain.Key
+	// stopMessages is indexed by app ID; see maintenance.go.
+	stopMessages ordered.Map[string, string]
+	vacancies    ordered.Map[string, *vacancy] // by Domain.Key
 	// thumbprint is that of the ACME account, which the change thumbprintNumber has set.
 	thumbprint       string
 	thumbprintNumber uint64
@@ -128,7 +130,8 @@ const (
 	// maxRoutesWait limits the time for which a request waits for changes.
 	maxRoutesWait = 2 * time.Second
 	// A balancer that has confirmed a change gets the next ones together, after changePause for each pausedGroup balancers, and at
-	// most maxRoutesWait. Otherwise, a deployment would cost a response for each instance and balancer.
+	// most maxRoutesWait. Otherwise, a deployment would cost a response for each instance and balancer. A balancer with
+	// waiting requests gets them at once.
 	changePause, pausedGroup = 200 * time.Millisecond, 10
 	// balancerTimeout is the time without a request after which a balancer counts as disconnected.
 	balancerTimeout = 10 * time.Second
@@ -249,6 +252,9 @@ func (g *Ingress) sendChanges(s *framework.Session, out *journal.Journal, key st
 		return
 	}
 	pause := min(time.Duration(g.balancers.Len()/pausedGroup)*changePause, maxRoutesWait)
+	if len(b.last.Waiting) > 0 {
+		pause = 0
+	}
 	if elapsed := s.Now().Sub(b.confirmed).Abs(); elapsed < pause { // The clock may have been set back.
 		s.Cancel(b.timer)
 		b.timer, b.isPaused = s.After(pause-elapsed, &pb.RoutesDue{Balancer: key}), true
@@ -399,7 +405,11 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		bases = append(bases, &pb.Domain{Name: spec.Name, Path: spec.Path, Redirect: served.target, Source: d.published.Source, Certificate: d.published.Certificate})
 	}
 	apps.Serve(id, targets)
-	next := &pb.Route{AppId: id, Failing: g.failing.Has(id)}
+	latest := apps.Definition(id)
+	next := &pb.Route{
+		AppId: id, Failing: g.failing.Has(id), StopMessage: g.StopMessage(id), Compress: latest.GetLabels()[pb.CompressLabel] == "true",
+		IdleSeconds: latest.GetAutoscale().GetIdleSeconds(), Asleep: latest.IsAsleep(),
+	}
 	r.passwords, r.unmet = nil, ordered.Map[string, string]{}
 	for n, target := range targets {
 		bases[n].Hsts = target.HSTS
@@ -408,7 +418,7 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 				r.unmet.Set(target.Name+target.Path, v.Unmet)
 			}
 		}
-		r.addEntries(next, bases[n], target, apps.Definition(id))
+		r.addEntries(next, bases[n], target, latest)
 	}
 	g.addVacancies(next)
 	if !proto.Equal(next, r.sent) {

@@ -92,8 +92,12 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 	case g.serving(now) == nil:
 		found = append(found, &pb.DomainProblem{Cause: "no_balancer", Text: "no load balancer is running", Advice: "Start one on each host that the domain points to: " + startBalancer})
 	}
-	if len(served.Backends) == 0 && !served.Denied && served.Redirect == "" {
-		found = append(found, &pb.DomainProblem{Cause: "no_ready_instance", Text: "no ready instance has its port, so requests get status 503"})
+	if lacksInstance := len(served.Backends) == 0 && !served.Denied && served.Redirect == ""; lacksInstance && !r.sent.Asleep {
+		text := "no ready instance has its port, so requests get status 503"
+		if r.sent.IdleSeconds > 0 {
+			text += " after waiting for a minute"
+		}
+		found = append(found, &pb.DomainProblem{Cause: "no_ready_instance", Text: text})
 	}
 	for key, b := range g.balancers.All() {
 		host := b.last.Balancer.GetHost()

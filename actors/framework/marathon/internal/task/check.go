@@ -2,6 +2,7 @@ package task
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
@@ -27,6 +28,24 @@ func (l Launch) setCheckOrigin(task *mesos.TaskInfo) {
 	if l.CheckOrigin != "" {
 		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), &mesos.Label{Key: new(local.CheckOriginLabel), Value: new(l.CheckOrigin)})}
 	}
+}
+
+// awaitedCheckPause is the longest pause between the checks of an awaited task, until it is healthy.
+const awaitedCheckPause = "25ms"
+
+// hastenCheck makes the executor check an awaited task at once. A failure doesn't count earlier than it would otherwise.
+func (l Launch) hastenCheck(task *mesos.TaskInfo) {
+	check := task.HealthCheck
+	if !l.Awaited || check == nil {
+		return
+	}
+	if check.GetDelaySeconds() > check.GetGracePeriodSeconds() {
+		check.GracePeriodSeconds = new(check.GetDelaySeconds())
+	}
+	check.DelaySeconds = new(0.0)
+	isInterval := func(label *mesos.Label) bool { return label.GetKey() == local.CheckStartIntervalLabel }
+	labels := slices.DeleteFunc(slices.Clone(task.GetLabels().GetLabels()), isInterval)
+	task.Labels = &mesos.Labels{Labels: append(labels, &mesos.Label{Key: new(local.CheckStartIntervalLabel), Value: new(awaitedCheckPause)})}
 }
 
 // setDefaultRetries gives the test of a Compose service the default of Docker. It isn't in the definition, whose change would replace the

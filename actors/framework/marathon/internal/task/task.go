@@ -60,6 +60,8 @@ type Launch struct {
 	AsRoot bool
 	// CheckOrigin is the value of local.CheckOriginLabel; empty for none.
 	CheckOrigin string
+	// Awaited means that requests may wait until the task is healthy.
+	Awaited bool
 }
 
 // App describes a task of an app.
@@ -91,6 +93,7 @@ func (b *Builder) App(l Launch) *mesos.TaskInfo {
 	}
 	l.pinImage(info)
 	l.setCheckOrigin(info)
+	l.hastenCheck(info)
 	setDefaultRetries(def, info)
 	listHostPorts(def, info, ports, l.Resources)
 	listPortAccess(def, info, 0, ports)
