@@ -820,6 +820,8 @@ type Settings struct {
 	Shards uint32       `protobuf:"varint,3,opt,name=shards,proto3" json:"shards,omitempty"`
 	// The program has its own store.
 	ExternalStore bool `protobuf:"varint,4,opt,name=external_store,json=externalStore,proto3" json:"external_store,omitempty"`
+	// A digest of the task, whose variables are masked in recordings.
+	Revision      string `protobuf:"bytes,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -882,12 +884,19 @@ func (x *Settings) GetExternalStore() bool {
 	return false
 }
 
+func (x *Settings) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
 // A host, as the scheduler stores it.
 type Host struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TaskId  string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	AgentId string                 `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
-	// A digest of the settings with which it was launched.
+	// That of the settings with which it was launched.
 	Revision string `protobuf:"bytes,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	Pid      string `protobuf:"bytes,4,opt,name=pid,proto3" json:"pid,omitempty"`
 	// It has got its first lease.
@@ -1144,12 +1153,13 @@ const file_shards_shards_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\tR\x05error\"\x0f\n" +
 	"\rShardReleased\"\x10\n" +
 	"\x0eStoreAvailable\"\r\n" +
-	"\vStopServing\"\x87\x01\n" +
+	"\vStopServing\"\xa3\x01\n" +
 	"\bSettings\x12&\n" +
 	"\x04task\x18\x01 \x01(\v2\x12.mesos.v1.TaskInfoR\x04task\x12\x14\n" +
 	"\x05hosts\x18\x02 \x01(\rR\x05hosts\x12\x16\n" +
 	"\x06shards\x18\x03 \x01(\rR\x06shards\x12%\n" +
-	"\x0eexternal_store\x18\x04 \x01(\bR\rexternalStore\"\x96\x01\n" +
+	"\x0eexternal_store\x18\x04 \x01(\bR\rexternalStore\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\tR\brevision\"\x96\x01\n" +
 	"\x04Host\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x1a\n" +

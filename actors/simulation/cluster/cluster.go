@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/simulation"
@@ -50,6 +51,12 @@ func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() fr
 // with the policy EndProcess. executors.AddProgram adds the program's executor.
 func (c *Cluster) AddProgram(info *mesos.FrameworkInfo, program sdk.Program) *Guest {
 	return c.engine.AddProgram(info, program)
+}
+
+// AddClient adds a node that reaches the actors of a program as a process with driver.Connect does: it can connect to them, and they can
+// only respond. Spawn actors of the kinds on it. Faults affect its links, but not the node itself.
+func (c *Cluster) AddClient(program *Guest, kinds map[actors.Kind]actors.Spec) *simulation.Node {
+	return c.engine.AddClient(program, kinds)
 }
 
 // Drain drains the agent of a host, such as agent-0, like `troupe drain`, and reactivates it after the duration. The drain waits for the

@@ -93,6 +93,17 @@ func (c *Cluster) addGuest(info *mesos.FrameworkInfo, program sdk.Program, dials
 	return g
 }
 
+// AddClient implements the method of package cluster, which has its description.
+func (c *Cluster) AddClient(guest *Guest, kinds map[actors.Kind]actors.Spec) *simulation.Node {
+	watched := c.guests.byAddress.Get(guest.Address())
+	client := c.World.AddNode(address(210, c.guests.clients, frameworkPort), kinds)
+	c.guests.clients++
+	client.Join(simulation.Membership{
+		Framework: func() string { return watched.lastID }, CanProve: func() bool { return true }, DialsOnly: true,
+	})
+	return client
+}
+
 // guestInfo returns the description with which a master would see the framework of cmd/driver.
 func guestInfo(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	info = proto.CloneOf(cmp.Or(info, &mesos.FrameworkInfo{}))
@@ -147,13 +158,14 @@ func (c *Cluster) Drain(host string, duration time.Duration) {
 type guestWatch struct {
 	cluster   *Cluster
 	byAddress ordered.Map[string, *watchedGuest]
+	clients   int
 	err       error
 }
 
 type watchedGuest struct {
 	name string
-	// id is empty before the first subscription of the current life.
-	id string
+	// id is empty before the first subscription of the current life. lastID stays.
+	id, lastID string
 	// wasSubscribed refers to all lives. Later refusals can be due to faults, and end only the framework.
 	wasSubscribed bool
 }
@@ -187,6 +199,7 @@ func (t *guestTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg acto
 	case *schedulerv1.Event:
 		g.wasSubscribed, refusal = g.wasSubscribed || msg.Subscribed != nil, msg.Error.GetMessage()
 		g.id = cmp.Or(msg.Subscribed.GetFrameworkId().GetValue(), g.id)
+		g.lastID = cmp.Or(g.id, g.lastID)
 	case *wire.SchedulerCallRefused:
 		if msg.GetType() == schedulerv1.Call_SUBSCRIBE && msg.GetStatus() != http.StatusServiceUnavailable {
 			refusal = msg.GetMessage()

@@ -1,0 +1,245 @@
+package named
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/actors/sdk/named/internal/ledger"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/shards"
+	"github.com/troupe-project/troupe/messages/typed"
+)
+
+// The keys of the stored entries begin with the number of their format. The others are those of the ledger.
+const (
+	hostPrefix = "1/host/"
+	// externalKey exists if the app has run with its own store, and internalKey if it has run without.
+	externalKey, internalKey = "1/store/external", "1/store/scheduler"
+)
+
+const (
+	// gracePeriod is the time that a host has to hand its shards over.
+	gracePeriod = 30 * time.Second
+	// failurePause is the number of seconds without launches after a host has failed to start.
+	failurePause = 5
+)
+
+// scheduler keeps hosts running, replaces outdated ones, and is the default store.
+type scheduler struct {
+	framework.HeldOffers
+	// configured is nil in a replay. Only Restored uses it; settings is the same value as a recorded message.
+	configured *shards.Settings `image:"-"`
+	settings   *shards.Settings
+	server     actors.PID
+
+	hosts  ordered.Map[string, *shards.Host] // by task
+	ledger ledger.Ledger
+	// pause is the number of seconds until the next launch.
+	pause      int
+	suppressed bool
+	// subscribed means that this run has its framework's ID, without which it can't connect to the hosts.
+	subscribed bool
+}
+
+func (p *scheduler) Restored(s *framework.Session, entries []*local.Entry) error {
+	for _, entry := range entries {
+		switch {
+		case entry.Key == externalKey || entry.Key == internalKey:
+			if p.configured.GetTask() != nil && entry.Key != storeKey(p.configured) {
+				return errors.New("the app has run with another store, and its actors would lose their states; " +
+					"undo the change of the store, or run `troupe teardown` and use an empty state directory")
+			}
+		case strings.HasPrefix(entry.Key, hostPrefix):
+			host, err := typed.Unpack[*shards.Host](entry.Value)
+			if err != nil {
+				return err
+			}
+			p.hosts.Set(host.TaskId, host)
+			s.Adopt(host.TaskId, &mesos.AgentID{Value: new(host.AgentId)})
+		default:
+			if err := p.ledger.Restore(entry); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func storeKey(settings *shards.Settings) string {
+	if settings.ExternalStore {
+		return externalKey
+	}
+	return internalKey
+}
+
+func (p *scheduler) Started(s *framework.Session) { p.server = spawnServer(s) }
+
+func (p *scheduler) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
+	p.subscribed, p.suppressed = true, false
+	for host := range p.hosts.Values() {
+		p.announce(s, host)
+		if host.Killed { // The kill of an earlier run may be lost.
+			s.Kill(host.TaskId)
+		}
+	}
+}
+
+// Removed starts new hosts for the stored actors after the master has removed the framework.
+func (p *scheduler) Removed(s *framework.Session) {
+	for id := range p.hosts.All() {
+		p.remove(s, id)
+	}
+}
+
+func (p *scheduler) remove(s *framework.Session, id string) {
+	p.hosts.Delete(id)
+	s.Store(nil, []string{hostPrefix + id})
+}
+
+// current returns the agents of the hosts with the current settings, and whether one of these hosts is ready.
+func (p *scheduler) current() (agents []string, isReady bool) {
+	for host := range p.hosts.Values() {
+		if host.Revision == p.settings.GetRevision() && !host.Killed {
+			agents, isReady = append(agents, host.AgentId), isReady || host.Ready
+		}
+	}
+	return agents, isReady
+}
+
+func (p *scheduler) Offers(s *framework.Session, offers []*mesos.Offer) {
+	p.Add(offers...)
+	for agents, _ := p.current(); len(agents) < int(p.settings.GetHosts()) && p.pause == 0; {
+		task := p.newTask("host-" + s.NewID())
+		offer := p.Place(task, func(offer *mesos.Offer) bool { return !slices.Contains(agents, offer.AgentId.GetValue()) })
+		if offer == nil {
+			break
+		}
+		host := &shards.Host{TaskId: task.TaskId.GetValue(), AgentId: offer.AgentId.GetValue(), Revision: p.settings.Revision}
+		agents = append(agents, host.AgentId)
+		p.store(s, host)
+	}
+	p.Settle(s)
+}
+
+func (p *scheduler) newTask(id string) *mesos.TaskInfo {
+	task := proto.CloneOf(p.settings.Task)
+	task.TaskId, task.Executor.ExecutorId = &mesos.TaskID{Value: &id}, &mesos.ExecutorID{Value: &id}
+	task.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(gracePeriod))}}
+	task.Data, _ = typed.Pack(&shards.Settings{Shards: p.settings.Shards, ExternalStore: p.settings.ExternalStore}) // It has no strings.
+	return task
+}
+
+func (p *scheduler) store(s *framework.Session, host *shards.Host) {
+	p.hosts.Set(host.TaskId, host)
+	s.StoreMessage(hostPrefix+host.TaskId, host)
+}
+
+func (p *scheduler) Update(s *framework.Session, status *mesos.TaskStatus) {
+	id := status.TaskId.GetValue()
+	switch host := p.hosts.Get(id); {
+	case host == nil:
+		if !status.GetState().IsTerminal() {
+			s.Kill(id)
+		}
+	case status.GetState().IsTerminal():
+		if !host.Killed {
+			s.Log().Warn().Str("task", id).Stringer("state", status.GetState()).Str("reason", status.GetMessage()).Msg("a host has ended")
+		}
+		if !host.Ready {
+			p.pause = failurePause
+		}
+		p.remove(s, id)
+	default:
+		if pid := framework.ExecutorPID(status); !pid.IsZero() {
+			host.Pid = pid.Text()
+		}
+		host.Ready = host.Ready || status.GetState() == mesos.TaskState_TASK_RUNNING
+		p.store(s, host)
+		p.announce(s, host)
+	}
+}
+
+func (p *scheduler) announce(s *framework.Session, host *shards.Host) {
+	if pid, _ := actors.ParsePID(host.Pid); p.subscribed && !pid.IsZero() && !p.settings.GetExternalStore() {
+		s.Send(pid, &shards.StoreAvailable{})
+	}
+}
+
+func (p *scheduler) Receive(s *framework.Session, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *shards.Settings:
+		if s.Sender() == p.server && p.settings == nil {
+			p.settings = msg
+			s.Store([]*local.Entry{{Key: storeKey(msg), Value: []byte{1}}}, nil)
+			p.tick(s)
+		}
+	case *shards.Sync:
+		result, change := p.ledger.Sync(msg)
+		if len(change.Put)+len(change.Remove) > 0 {
+			s.Store(change.Put, change.Remove)
+		}
+		s.Reply(result)
+	case *shards.GetTable:
+		table := &shards.Table{}
+		for host := range p.hosts.Values() {
+			if p.subscribed && host.Pid != "" && !host.Killed {
+				table.Leases = append(table.Leases, &shards.Lease{Host: host.Pid})
+			}
+		}
+		s.Reply(table)
+	case *shards.TickDue:
+		p.tick(s)
+	default:
+		p.Due(s, msg)
+	}
+}
+
+func (p *scheduler) tick(s *framework.Session) {
+	p.ledger.Tick()
+	p.pause = max(0, p.pause-1)
+	for host := range p.hosts.Values() {
+		p.announce(s, host)
+	}
+	agents, isReady := p.current()
+	if hasEnough := len(agents) >= int(p.settings.Hosts); hasEnough != p.suppressed {
+		if p.suppressed = hasEnough; hasEnough {
+			s.Suppress()
+		} else {
+			s.Revive()
+		}
+	}
+	if isReady {
+		p.stopOne(s, len(agents) > int(p.settings.Hosts))
+	}
+	s.After(time.Second, &shards.TickDue{})
+}
+
+// stopOne kills an outdated host, or else a surplus one, unless another one is still handing its shards over.
+func (p *scheduler) stopOne(s *framework.Session, hasSurplus bool) {
+	var outdated, newest *shards.Host
+	for host := range p.hosts.Values() {
+		if host.Killed {
+			return
+		}
+		if newest = host; host.Revision != p.settings.Revision {
+			outdated = host
+		}
+	}
+	if outdated == nil && hasSurplus {
+		outdated = newest
+	}
+	if outdated != nil {
+		outdated.Killed = true
+		p.store(s, outdated)
+		s.Kill(outdated.TaskId)
+	}
+}
