@@ -48,7 +48,7 @@ func TestManual(t *testing.T) {
 		}
 		written.WriteString(output)
 	}
-	if commands < 20 {
+	if commands < 8 {
 		t.Errorf("%d commands found", commands)
 	}
 	if rewriting() {

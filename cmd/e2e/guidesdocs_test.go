@@ -13,7 +13,7 @@ import (
 
 // longPages need much time or several hosts. They are only tested with PAGES=all, so none of them may be
 // a task page of the manual.
-var longPages = []string{"README", "extending", "frameworks", "containers", "mesos-marathon", "simulation", "zookeeper"}
+var longPages = []string{"README", "extending", "frameworks", "isolators", "mesos-marathon", "simulation", "zookeeper"}
 
 // Every command in the documentation works as described, on separate machines for each page.
 func TestCommandsInTheDocs(t *testing.T) {
@@ -37,8 +37,9 @@ func TestCommandsInTheDocs(t *testing.T) {
 			var repository aptRepository
 			if isPackaged {
 				repository = packages(t) // building it may require downloads
-				for file, source := range savedFiles[name] {
-					before += "\ncat > " + file + " <<'END'\n" + inDocs(t, source, file+"\n") + "\nEND"
+				if name == "monitoring" {
+					before += saved("logs.yaml", inDocs(t, "operations/monitoring.md", "# logs.yaml")) +
+						saved("fluent-bit.yaml", string(readFile(t, "../../docs/monitoring/fluent-bit.yaml")))
 				}
 			}
 			if name == "zookeeper" {
@@ -62,6 +63,9 @@ func TestCommandsInTheDocs(t *testing.T) {
 				folder = source
 			}
 			p.first = fmt.Sprintf("export REPOSITORY='%s'; cd '%s'\n", source, folder)
+			if name == "install" {
+				p.first += "export MESOS_DOCKER_REGISTRY=/srv/images\n"
+			}
 			p.run(t, func(host string) *machine.Machine {
 				return withProgram(t, host, "mkdir -p /srv/docs\n"+p.first+settings[name])
 			})
@@ -91,15 +95,14 @@ var packaged = map[string]string{
 		troupe job run backup`,
 	"mesos":          "",
 	"mesos-security": "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
-	"network": imageArchives + services("marathon", "chronos") +
-		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
-	"operating": services("marathon"),
-	"recovery":  services(),
-	"slurm":     services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
+	"network":        imageArchives + services("marathon"),
+	"operating":      services("marathon"),
+	"recovery":       services(),
+	"slurm":          services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
 	"teams": imageArchives + services("marathon") +
-		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
+		`echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml
+		troupe token create ci --deployer=/shop > ci.credential; troupe apply --credential=ci.credential shop.yaml`,
 	"troubleshooting": services(),
-	"upgrading":       services(),
 }
 
 // services installs the package, and starts the master, the agent and further troupe-* services.
@@ -154,10 +157,8 @@ const shipperImage = `(cd /srv/image; mkdir /srv/images/fluent
 	tar -cf /srv/images/fluent/fluent-bit.tar manifest.json config.json layer.tar)
 	`
 
-// savedFiles contains the files that the reader of a page saves. Each is the code block of a page that begins with a comment with its name.
-var savedFiles = map[string]map[string]string{
-	"monitoring": {"logs.yaml": "operations/monitoring.md", "fluent-bit.yaml": "reference/telemetry.md"},
-}
+// saved returns a script that writes a file.
+func saved(name, content string) string { return "\ncat > " + name + " <<'END'\n" + content + "\nEND" }
 
 // withPackage starts a new machine on which the package can be installed, after running a script.
 func withPackage(t *testing.T, repository aptRepository, host, before string) *machine.Machine {
@@ -196,29 +197,17 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 	"system": `mkdir -p /etc/troupe /usr/share/troupe
 		echo 'work_dir: /var/lib/mesos' > /usr/share/troupe/master.yaml
 		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/reference/system.md > /etc/troupe/master.yaml`,
-	"data": startMaster + `
-		for n in 1 2; do
-			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
-		done
-		serve troupe marathon --master=127.0.0.1:5050
-		until troupe volume create shop/data --host=host1; do sleep 0.2; done # The page moves it to host2.
-		troupe app run shop/db --command='echo row >> files/rows; exec sleep 1000' --cpus=0.1 --mem=32 --volume=data:files`,
-	"dns":    startMaster,
-	"docker": startDocker + startMaster,
-	"exec": `serve troupe local
-		troupe execute --name=web --detach --command='echo GET / > access.log; while echo GET /; do sleep 0.1; done'`,
+	"data":            startVolume,
+	"volume-recovery": startVolume + "\ntroupe volume move shop/data --host=host2",
+	"install":         "cp /bin/busybox /root\n" + imageArchives,
+	"dns":             startMaster,
+	"docker":          startDocker + startMaster,
 	"extending": `go env -w GOPROXY=off GOFLAGS=-mod=mod GONOSUMDB='*'
 		[ ../troupe -ef . ] || { [ ! -e ../troupe ] || mv ../troupe ../another; ln -s "$REPOSITORY" ../troupe; }`,
 	"frameworks": "serve troupe local",
-	"containers": startDocker + startMaster + `mkdir -p /srv/images /etc/cni/net.d; mknod /dev/fuse c 10 229
-		# What the driver of a GPU has: its list, a device (that of /dev/null) and a program.
-		mount -t tmpfs tmpfs /proc/driver; mkdir -p /proc/driver/nvidia/gpus/0000:00:04.0
-		echo 'Device Minor: 0' > /proc/driver/nvidia/gpus/0000:00:04.0/information
-		mknod /dev/nvidia0 c 1 3; mknod /dev/nvidiactl c 1 3
-		printf '#!/bin/sh\necho one GPU' > /usr/bin/nvidia-smi; chmod +x /usr/bin/nvidia-smi
+	"isolators": startDocker + startMaster + `mkdir -p /srv/images /etc/cni/net.d
 		echo '{"cniVersion": "0.4.0", "name": "blue", "type": "bridge", "ipam": {"type": "host-local", "subnet": "10.1.0.0/24"}}' > /etc/cni/net.d/blue.conf`,
-	"deployments": `serve troupe local --marathon --agents=2
-		mkdir -p /etc/troupe; echo troupe secret > /etc/troupe/credential`,
+	"deployments": "serve troupe local --marathon --agents=2",
 	"mesos-marathon": `echo 127.0.0.2 old >> /etc/hosts
 		serve troupe marathon --master=127.0.0.1:5050 --http_address=127.0.0.1
 		setsid troupe marathon --master=127.0.0.1:5050 --http_address=127.0.0.2 --framework_name=old --work_dir=/var/lib/old > /run/old.log 2>&1 &
@@ -227,18 +216,21 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		troupe cert --dir=keys old
 		openssl pkcs12 -export -in keys/old.crt -inkey keys/old.key -passout pass:secret -out /etc/marathon/keystore.p12`,
 	"observing": "serve troupe local --marathon\nuntil troupe app list; do sleep 0.1; done",
-	"quotas":    "serve troupe local --marathon",
-	"install":   installHAProxy,
 	"python": `serve troupe local
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,
 	"traces": "troupe local --trace=DIR -- sh -c 'echo hello'",
-	"why": startMaster + `
-		serve troupe agent --ip=0.0.0.0 --master=MASTER:5050 --work_dir=/var/lib/troupe/agent --hostname=host1
-		troupe execute --name=fragile --command='exit 3' || true
-		setsid troupe execute --name=big --resources='cpus:1000;mem:32' --command=true > /dev/null 2>&1 &`,
 }
 
 const installHAProxy = "ln -s /usr/local/lib/troupe-haproxy/usr/sbin/haproxy /usr/local/sbin\n"
+
+// startVolume starts two agents, and an app with a volume on the first.
+const startVolume = startMaster + `
+		for n in 1 2; do
+			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
+		done
+		serve troupe marathon --master=127.0.0.1:5050
+		until troupe volume create shop/data --host=host1; do sleep 0.2; done # The page moves it to host2.
+		troupe app run shop/db --command='echo row >> files/rows; exec sleep 1000' --cpus=0.1 --mem=32 --volume=data:files`
 
 const startMaster = "serve troupe master --work_dir=/var/lib/troupe/master\n"
 

@@ -14,7 +14,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// rsyslog, with the configuration in docs/reference/telemetry.md, follows the output of a task through more than ten rotations, and
+// rsyslog, with the configuration in docs/monitoring, follows the output of a task through more than ten rotations, and
 // gets each line once.
 func TestLogCollector(t *testing.T) {
 	t.Parallel()
@@ -43,7 +43,7 @@ func TestLogCollector(t *testing.T) {
 	depth := strings.Count(links, "/") + 2
 	configuration := strings.NewReplacer("/var/log/troupe/tasks/*", links+"/*", "/var/log/tasks.log", collected,
 		":F,47:6%", fmt.Sprintf(":F,47:%d%%", depth), ":F,47:7%", fmt.Sprintf(":F,47:%d%%", depth+1),
-	).Replace(inDocs(t, "reference/telemetry.md", `module(load="imfile")`))
+	).Replace(string(readFile(t, "../../docs/monitoring/rsyslog.conf")))
 	file := filepath.Join(dir, "rsyslog.conf")
 	write(t, file, fmt.Sprintf("global(workDirectory=%q)\n%s", dir, configuration))
 	libraries, _ := filepath.Glob(program + "/lib/*-linux-gnu") // The pattern is valid.

@@ -160,8 +160,17 @@ func TestServiceMetrics(t *testing.T) {
 	marathon.request("POST", "/v2/apps", `{"id": "/shop/web", "instances": 2, "cpus": 0.1, "mem": 64, "disk": 10, "labels": {"metrics": "true"}, "portDefinitions": [{"port": 0}],
 		"cmd": "echo 'orders_total 3' > metrics; echo welcome; exec python3 -m http.server $PORT0"}`, http.StatusCreated, nil)
 	app := settled(t, marathon, "/shop/web", 2)
-	p := startPrometheus(t, strings.NewReplacer("agent1:5051, agent2:5051", agents[0].address, "http://marathon1:8080", "http://"+marathon.address).
-		Replace(inDocs(t, "operations/monitoring.md", "  - job_name: tasks")))
+	documented, file := inDocs(t, "operations/monitoring.md", "# prometheus.yml"), filepath.Join(t.TempDir(), "prometheus.yml")
+	write(t, file, documented)
+	if output, err := exec.Command(prometheusProgram(t, "promtool"), "check", "config", "--syntax-only", file).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	// This cluster has neither TLS nor credentials.
+	plain := regexp.MustCompile(`(?m)^ *(scheme|tls_config|authorization|rule_files):.*\n`).ReplaceAllString(documented, "")
+	p := startPrometheus(t, strings.NewReplacer(
+		"10.0.0.1:5050, 10.0.0.2:5050, 10.0.0.3:5050", master.address, "10.0.0.1:5051, 10.0.0.2:5051, 10.0.0.3:5051", agents[0].address,
+		"https://10.0.0.1:8443", "http://"+marathon.address,
+	).Replace(plain))
 
 	p.checkDashboard("services.json")
 	if n := p.value(`count(container_memory_working_set_bytes{app="/shop/web",framework="marathon"}) == 2`); n != 2 {

@@ -39,6 +39,31 @@ func TestIndexListsAllPages(t *testing.T) {
 	}
 }
 
+// budgets has the maximum number of words in each part of the manual, as wc counts them.
+var budgets = map[string]int{
+	"docs/README.md":   400,
+	"docs/guide/":      9_800,
+	"docs/operations/": 11_500,
+	"docs/reference/":  33_000,
+}
+
+// The manual would otherwise grow with every feature.
+func TestManualIsWithinItsBudgets(t *testing.T) {
+	pages := manualPages(t)
+	pages["docs/README.md"] = read(t, "docs/README.md")
+	for part, budget := range budgets {
+		words := 0
+		for path, text := range pages {
+			if strings.HasPrefix(path, part) {
+				words += len(strings.Fields(text))
+			}
+		}
+		if words == 0 || words > budget {
+			t.Errorf("%s has %d words, and a budget of %d; leave out what --help, a message or another page says", part, words, budget)
+		}
+	}
+}
+
 // A person with a problem starts at one page, which must lead to all others with procedures.
 func TestTroubleshootingLinksAllProcedures(t *testing.T) {
 	const entry = "docs/operations/troubleshooting.md"

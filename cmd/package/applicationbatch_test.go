@@ -27,7 +27,7 @@ func TestApplicationBatch(t *testing.T) {
 	a.Share(snakemakeRoot, snakemakeRoot)
 	a.serveImages(applicationImages(t))
 	a.deploy()
-	a.hosts[0].enter("batch", "sudo systemctl enable --now troupe-batch")
+	a.hosts[0].enter(installation, "sudo systemctl enable --now troupe-batch")
 	a.step("invite hosts", anyFails, a.invite)
 	a.step("add two hosts", noneFails, a.grow)
 	a.step("add a data scientist", noneFails, a.addScientist)

@@ -81,7 +81,7 @@ func (a *application) installCluster(hosts int, kit string) {
 			h.enter(installation, "sudo systemctl enable --now troupe-lb")
 			continue
 		}
-		h.enter("recovery", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+		h.enter(installation, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 		if hosts > 1 {
 			h.await(installation, "troupe app list", "^")
 			join = h.MustRun(asUser("sudo troupe invite --master"))
@@ -134,7 +134,7 @@ func (a *application) restoreFrom(kit string) {
 	a.installCluster(3, kit)
 	a.hosts = a.hosts[len(lost):]
 	first := a.hosts[0]
-	a.t.Log(first.enter("recovery", "sudo troupe restore --kit=recovery.kit"))
+	a.t.Log(first.enter(installation, "sudo troupe restore --kit=recovery.kit"))
 
 	a.client.mu.Lock()
 	a.client.entries = []string{first.address, a.hosts[1].address, a.hosts[2].address}

@@ -29,7 +29,7 @@ func TestBalancerService(t *testing.T) {
 	first.MustRun(`echo 'acme_directory: ""' >> /etc/troupe/marathon.yaml`)
 	first.enter(installation, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	first.MustRun("echo 'access_log: /var/log/troupe-lb/access.log' >> /etc/troupe/lb.yaml")
-	first.enter("load-balancer", "sudo systemctl enable --now troupe-lb")
+	first.enter(installation, "sudo systemctl enable --now troupe-lb")
 	first.Await(`troupe app run /shop/web --cpus=0.1 --mem=32 --health=/ ` +
 		`--command='exec perl -MIO::Socket::INET -e '\''$s = IO::Socket::INET->new(LocalPort => $ENV{PORT0}, Listen => 9);` +
 		` while ($c = $s->accept) { while (<$c>) { last if /^\r/ } print $c "HTTP/1.0 200 OK\r\n\r\nhello\n"; close $c }'\'''`)
@@ -43,7 +43,7 @@ func TestBalancerService(t *testing.T) {
 	first.Await(served)
 
 	second.MustRun(strings.TrimPrefix(strings.TrimSpace(first.MustRun("troupe invite")), "sudo "))
-	second.enter("load-balancer", "sudo systemctl enable --now troupe-lb")
+	second.enter(installation, "sudo systemctl enable --now troupe-lb")
 	for _, m := range s.hosts {
 		m.Await(served)
 		m.Await("curl -sf 127.0.0.1:9090/metrics | grep '^troupe_lb_marathon_contact_seconds [1-9]'")

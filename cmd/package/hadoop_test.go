@@ -103,7 +103,7 @@ func (h hadoop) slowly(script string) {
 const inputLines = 20000
 
 func (h hadoop) deploy() {
-	h.must("cat > compose.yaml <<'END'\n" + firstYAML(h.t, hadoopPage) + "END")
+	h.must("cat > compose.yaml <<'END'\n" + readFile(h.t, documentation+"/examples/hadoop/compose.yaml") + "END")
 	h.must("sed 's/x-troupe: .*/deploy: {mode: global}/' compose.yaml > global.yaml")
 	h.refused("troupe plan global.yaml", 1, "x-troupe: {members: 3}")
 	h.slowly(shown(h.t, hadoopPage, "troupe apply compose.yaml"))

@@ -181,10 +181,10 @@ func (d *database) inProject(command string) string {
 	return d.hosts[0].MustRun(asUser("cd shop && export PATRONI_IMAGE=patroni && " + shown(d.t, databaseGuide, command)))
 }
 
-// withHost runs a command of the page that names a host, with the address of another one.
+// withHost runs a command of the manual that names a host, with the address of another one.
 func (d *database) withHost(h *host, command string) string {
 	d.t.Helper()
-	return d.hosts[0].MustRun(asUser(strings.Replace(shown(d.t, databaseProcedures, command), "10.0.0.2", h.address, 1)))
+	return d.hosts[0].MustRun(asUser(strings.Replace(shown(d.t, "operating", command), "host1", h.address, 1)))
 }
 
 func (d *database) deploy() {
@@ -233,12 +233,12 @@ func (d *database) update() {
 // reboot doesn't wait for the members of the former host, because the master must do that.
 func (d *database) reboot() {
 	for _, h := range d.hosts {
-		d.t.Log(d.withHost(h, "troupe drain 10.0.0.2"))
+		d.t.Log(d.withHost(h, "troupe drain host1"))
 		h.ShutDown()
 		d.ledger.awaitCommit()
 		h.PowerOn()
 		d.awaitServers()
-		d.t.Log(d.withHost(h, "troupe reactivate 10.0.0.2"))
+		d.t.Log(d.withHost(h, "troupe reactivate host1"))
 	}
 }
 
@@ -282,7 +282,7 @@ func (d *database) restoreFromKit() {
 	d.installCluster()
 	d.ledger.forget(d.saved)
 	d.hosts[0].MustRun(asUser("cat > recovery.kit <<'END'\n" + kit + "END"))
-	d.t.Log(d.hosts[0].enter("recovery", "sudo troupe restore --kit=recovery.kit"))
+	d.t.Log(d.hosts[0].enter(installation, "sudo troupe restore --kit=recovery.kit"))
 }
 
 func (d *database) restoreSet() {

@@ -76,8 +76,8 @@ func TestRecoveryProcedures(t *testing.T) {
 	t.Log("replace a host")
 	s.hosts[2].PowerOff()
 	first.await(page, "troupe masters", "^10.0.0.[12]:5050 +leads ")
-	join = first.enter(page, "sudo troupe invite --master")
+	join = first.enter(installation, "sudo troupe invite --master")
 	s.addHost().MustRun(asUser(join))
-	first.enter(page, "troupe masters remove 10.0.0.3:5050")
+	first.enter(installation, "troupe masters remove 10.0.0.3:5050")
 	check()
 }

@@ -48,9 +48,9 @@ END`)
 	}
 	lost.PowerOff()
 
-	first.MustRun(shown(t, "recovery", "systemctl enable --now troupe-master troupe-agent troupe-marathon"))
-	second.MustRun(first.MustRun(shown(t, "recovery", "troupe invite --master")))
-	first.MustRun(shown(t, "recovery", "troupe restore cluster.backup --data_key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
+	first.MustRun(shown(t, installation, "systemctl enable --now troupe-master troupe-agent troupe-marathon"))
+	second.MustRun(first.MustRun(shown(t, installation, "troupe invite --master")))
+	first.MustRun(shown(t, installation, "troupe restore cluster.backup --data_key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
 	join := strings.TrimSpace(first.MustRun("troupe invite"))
 	agent.MustRun(join + " 2>&1 | grep 'add --again'")
 	agent.MustRun(join + " --again")
@@ -88,8 +88,8 @@ END`)
 	lost.PowerOff()
 
 	h.installRestic()
-	h.enter("recovery", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
-	h.enter("recovery", "sudo troupe restore --kit=recovery.kit")
+	h.enter(installation, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+	h.enter(installation, "sudo troupe restore --kit=recovery.kit")
 	h.Await("troupe exec shop/db -- cat data/starts | grep -x a-password,a-password,")
 	h.Await("troupe job list") // The kit has no state for Chronos.
 	h.MustRun("troupe restore --kit=/home/eve/recovery.kit | grep 'nothing is left to do'")

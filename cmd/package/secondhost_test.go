@@ -189,6 +189,6 @@ func TestSecondHost(t *testing.T) {
 	// The agent of a master's host returns without an invitation.
 	second.MustRun("! troupe join --again && troupe drain 10.0.0.2 --mark_gone --grace=0secs")
 	second.Await(stopped)
-	second.enter("operating", "sudo troupe join --again")
+	second.enter(installation, "sudo troupe join --again")
 	second.MustRun(`troupe agents -o json | jq -e 'map(select(.active)) | length == 2'`)
 }

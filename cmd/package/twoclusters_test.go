@@ -30,7 +30,7 @@ func TestTwoClusters(t *testing.T) {
 	l.Await("! pgrep --exact --runstates=R,S ssh && ! ls -d /tmp/troupe-ssh-*")
 
 	l.refused("troupe host add --new --name=production root@10.0.0.2", 5, "belongs to another cluster")
-	l.must(shown(t, hostsPage, "troupe host add --name=staging root@10.0.0.2"))
+	l.must(strings.Replace(shown(t, hostsPage, "troupe host add --name=staging root@10.0.1.1"), "10.0.1.1", "10.0.0.2", 1))
 	l.await(hostsPage, "troupe app list --context=staging", "^")
 	l.wantHosts("host1*")
 	l.must("echo '{id: /shop/db, cmd: sleep 1000, cpus: 0.1, mem: 32}' > app.yaml")

@@ -29,7 +29,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	hosttest.Slow(t, "upgrades")
 	a := newUpgradedApplication(t)
 	a.addPasswordUsers()
-	a.first.enter(upgrading, "troupe backup cluster.backup") // goBack would otherwise restore the apps that only watch the upgrade.
+	a.first.enter(installation, "troupe backup cluster.backup") // goBack would otherwise restore the apps that only watch the upgrade.
 	a.runFormerApps()
 	a.duringFailedUpdate(func() {
 		a.duringFailedRevision(func() {
@@ -132,7 +132,7 @@ func (a *upgradedApplication) upgrade(ports *watchedPorts) {
 func (a *upgradedApplication) install(h *host) {
 	a.step("upgrade "+h.name, noneFails, func() {
 		h.Put(a.current, "/home/eve/dist/troupe_1.0.0.deb")
-		h.enter(upgrading, "sudo apt-get install -y ./dist/troupe_*.deb")
+		h.enter(installation, "sudo apt-get install -y ./dist/troupe_*.deb")
 		h.MustRun("! cmp --silent /usr/bin/troupe " + releasedCommands + "/troupe")
 		h.await(upgrading, "troupe agents", "^"+h.address+" +active ")
 	})

@@ -3,5 +3,5 @@
 //	all, err := isolators.Make("cgroups/cpu,cgroups/mem", isolators.Options{WorkDir: workDir, RuntimeDir: runtimeDir})
 //
 // Each isolator is a type that implements container.Isolator, and has one line in kinds.go. A test compares the list
-// with docs/reference/containers.md.
+// with docs/mesos/isolators.md.
 package isolators

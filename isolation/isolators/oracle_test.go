@@ -61,7 +61,6 @@ func TestDockerIsTheOracle(t *testing.T) {
 	}
 
 	const bridge, host = mesos.ContainerInfo_DockerInfo_BRIDGE, mesos.ContainerInfo_DockerInfo_HOST
-	allowed := documentedDifferences(t)
 	for name, test := range map[string]struct {
 		user       string
 		network    mesos.ContainerInfo_DockerInfo_Network
@@ -98,7 +97,7 @@ func TestDockerIsTheOracle(t *testing.T) {
 			all := maps.Clone(want)
 			maps.Copy(all, got)
 			for _, key := range slices.Sorted(maps.Keys(all)) {
-				if got[key] != want[key] && !allowed.MatchString(key) {
+				if got[key] != want[key] && !knownDifferences.MatchString(key) {
 					t.Errorf("%s: %q, with Docker %q", key, got[key], want[key])
 				}
 			}
@@ -163,20 +162,12 @@ func observe(t *testing.T, runner *containerizers.Composing, order *local.Launch
 	return observed
 }
 
-// documentedDifferences returns a pattern for the keys in the last column of the table in the documentation.
-func documentedDifferences(t *testing.T) *regexp.Regexp {
-	t.Helper()
-	page, err := os.ReadFile("../../docs/reference/containers.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "### Differences from Docker\n")
-	section, _, _ = strings.Cut(section, "\n#")
-	var keys []string
-	for _, row := range regexp.MustCompile(`(?m)^\|.*\|([^|]*)\|$`).FindAllStringSubmatch(section, -1) {
-		for _, key := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(row[1], -1) {
-			keys = append(keys, strings.ReplaceAll(regexp.QuoteMeta(key[1]), `\*`, ".*"))
-		}
-	}
-	return regexp.MustCompile("^(" + strings.Join(keys, "|") + ")$")
-}
+// knownDifferences matches the observations in which the engines differ on purpose. docs/reference/containers.md lists them for users.
+var knownDifferences = regexp.MustCompile("^(" + strings.Join([]string{
+	"env MESOS_.*", "env LIBPROCESS_IP", // Frameworks use them, and only an engine has names of containers.
+	"mount /volume",                                                                                    // The data of an image's VOLUME would be lost with the task anyway.
+	"size /dev/shm",                                                                                    // It counts toward the memory limit.
+	"mount /proc/interrupts", "mount /proc/key-users", "mount /sys/devices/.*", "mount /sys/fs/cgroup", // They describe the host.
+	"mount /sbin/docker-init", // The shim provides this process.
+	`bridge resolv\.conf .*`,  // Docker replaces a name server on loopback with public ones.
+}, "|") + ")$")

@@ -24,9 +24,9 @@ func TestUnknownIsolatorListsAlternatives(t *testing.T) {
 	}
 }
 
-// The table appears in --help, and docs/reference/containers.md has more details.
+// The table appears in --help, and docs/mesos/isolators.md has more details.
 func TestIsolatorsAreDocumented(t *testing.T) {
-	const page = "../../docs/reference/containers.md"
+	const page = "../../docs/mesos/isolators.md"
 	manual, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
