@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -82,7 +83,7 @@ func (a *Agent) overcommitment() *trouble.Trouble {
 		return nil
 	}
 	return &trouble.Trouble{
-		Kind: "agent_overcommitted", Severity: trouble.Severity_WARNING, Since: float64(a.startTime.Unix()), Next: "troupe agents",
+		Kind: "agent_overcommitted", Severity: trouble.Severity_WARNING, Since: float64(a.startTime.Unix()), Step: reason.Do(reason.ListAgents),
 		Text: fmt.Sprintf("it has shrunk, and lacks %v of what its tasks, volumes and reservations hold; "+
 			"move or reduce some of them, or enlarge the host and restart its agent", missing),
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -89,7 +90,7 @@ func (a *Agent) reviewCopies(ctx actors.Context) {
 	for id, v := range a.volumes.byID.All() {
 		if first, second := findCopies(id, byVolume[id]); first != nil {
 			found = append(found, &trouble.Trouble{
-				Kind: "volume_writers", Severity: trouble.Severity_NOTICE, Volume: v.label.Name, Next: "troupe tasks",
+				Kind: "volume_writers", Severity: trouble.Severity_NOTICE, Volume: v.label.Name, Step: reason.Do(reason.ListTasks),
 				Affected: []string{"volume " + v.label.Name}, AffectedCount: 1,
 				Text: fmt.Sprintf("tasks %s and %s run the same program on the volume %s; if it is a database, stop one of them, and check its data",
 					first.id(), second.id(), v.label.Name),

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
@@ -95,7 +96,7 @@ func (a *Alerter) forget(r *receiver, selected func(*problem) bool) {
 func (a *Alerter) failingReceivers() (found []*trouble.Trouble) {
 	for _, r := range a.receivers.All() {
 		add := func(t *trouble.Trouble) {
-			t.Next = "troupe alert test " + r.record.Name
+			t.Step = reason.Do(reason.TestReceiver, r.record.Name)
 			if r.record.Group != "/" {
 				t.Group = r.record.Group
 			}

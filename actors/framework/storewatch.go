@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -58,7 +59,7 @@ func (f *Framework) storeCheckDue(ctx actors.Context) {
 
 func stalledStore() *trouble.Trouble {
 	return &trouble.Trouble{
-		Kind: trouble.StoreStalled, Severity: trouble.Severity_CRITICAL, Next: "troupe masters",
+		Kind: trouble.StoreStalled, Severity: trouble.Severity_CRITICAL, Next: "troupe masters", Step: reason.Do(reason.ListMasters),
 		Text: "the state can't be stored, so no tasks are started and no requests are answered; check the disks of the masters, " +
 			"ZooKeeper or the scheduler, whichever stores it",
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -35,7 +36,7 @@ func TestReportsOfConfinedFrameworksAreAttributed(t *testing.T) {
 	}}
 	attribute(reported, f)
 	want := &trouble.Trouble{
-		Kind: "group_framework", Severity: trouble.Severity_WARNING, Text: `a deployer's framework in /lab reports: "lost\nnext: x"`, Next: "troupe why F",
+		Kind: "group_framework", Severity: trouble.Severity_WARNING, Text: `a deployer's framework in /lab reports: "lost\nnext: x"`, Step: reason.Do(reason.Explain, "F"),
 		Summary: "a deployer's framework in /lab reports a problem", Output: `"lost\nnext: x"`,
 	}
 	if !proto.Equal(reported[0], want) {

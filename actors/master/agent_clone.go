@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -130,7 +131,7 @@ func (m *Master) troublesOf(a *agent) []*trouble.Trouble {
 	for pid, machine := range m.volumes.refused.All() {
 		if machine.agentID == a.id && machine.isReported {
 			all = append(all, &trouble.Trouble{
-				Kind: "agent_cloned", Since: seconds(machine.since), Next: "troupe agents",
+				Kind: "agent_cloned", Since: seconds(machine.since), Step: reason.Do(reason.ListAgents),
 				Text: fmt.Sprintf("the machine at %s gets no tasks: it has the ID of this agent at %s, %s", hostOf(pid), hostOf(a.pid), volumes.CloneAdvice),
 			})
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -41,6 +42,9 @@ func boundedTo(limit int, reported []*trouble.Trouble) []*trouble.Trouble {
 		t.Affected, t.Hosts, t.Group = boundedNames(t.Affected), boundedNames(t.Hosts), shortened(t.Group, longestAffected)
 		t.Summary, t.Output, t.Reason = shortened(t.Summary, longestText), shortened(t.Output, longestText), shortened(t.Reason, longestText)
 		t.Volume, t.Unit = shortened(t.Volume, longestAffected), shortened(t.Unit, longestAffected)
+		if proto.Size(t.Step) > longestText {
+			t.Step = nil
+		}
 		t.Key, t.Cause, t.Observer, t.Consequences = "", "", "", nil
 		cut[i] = t
 	}
@@ -115,7 +119,7 @@ func attribute(reported []*trouble.Trouble, f *framework) {
 	for i, t := range reported {
 		reported[i] = &trouble.Trouble{
 			Kind: "group_framework", Severity: min(t.Severity, trouble.Severity_WARNING), Since: t.Since, Others: t.Others,
-			Text: "a deployer's framework in " + f.group() + " reports", Next: "troupe why " + f.id,
+			Text: "a deployer's framework in " + f.group() + " reports", Step: reason.Do(reason.Explain, f.id),
 		}
 		reported[i].Quote(strconv.Quote(t.Text), " a problem")
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
@@ -65,7 +66,7 @@ func (s *Snapshotter) shrinkingTrouble(v *snapshots.Volume, series []*snapshots.
 	} else if now.Sub(time.Unix(since, 0)) > shrinkingNotice {
 		return nil
 	}
-	t.Since, t.Next = float64(since), "troupe snapshot list "+v.Name
+	t.Since, t.Step = float64(since), reason.Do(reason.ListSnapshots, v.Name)
 	t.Text = fmt.Sprintf("%s has shrunk from %s to %s. The last snapshot with the data is from %s; `%s` "+
 		"restores it. If the files were removed on purpose, run `troupe snapshot accept %s`",
 		nounOf(v), units.FormatSize(before.Bytes), units.FormatSize(latest.Bytes), format(before.Time), before.RestoreCommand(), v.Name)
@@ -102,7 +103,7 @@ func (s *Snapshotter) rollbackTrouble(v *snapshots.Volume) *trouble.Trouble {
 	if s.mayBeRollingBack() {
 		t.Severity = trouble.Severity_NOTICE
 	}
-	t.Since, t.Next = float64(s.settings().Since), "troupe volume list"
+	t.Since, t.Step = float64(s.settings().Since), reason.Do(reason.ListVolumes)
 	t.Text = fmt.Sprintf("`troupe restore --kit` has returned the cluster to %s, but volume %s still has its later files. If the command was interrupted, "+
 		"continue with `troupe volume restore %[2]s --snapshot=%[1]s --together`, or keep these files with `troupe snapshot accept %[2]s`", until, v.Name)
 	return t
@@ -116,7 +117,7 @@ func (s *Snapshotter) hostPathTroubles(now time.Time) (found []*trouble.Trouble)
 	}
 	for _, one := range recovery.GetHostPaths() {
 		found = append(found, &trouble.Trouble{
-			Kind: "host_path_unrestored", Severity: trouble.Severity_NOTICE, Since: float64(recovery.Began), Next: "troupe app show " + one.App,
+			Kind: "host_path_unrestored", Severity: trouble.Severity_NOTICE, Since: float64(recovery.Began), Step: reason.Do(reason.ShowApp, one.App),
 			Affected: []string{"app " + one.App}, AffectedCount: 1, Group: groupOf(one.App),
 			Text: fmt.Sprintf("`troupe restore --kit` hasn't restored the host path %s of app %s; on a new host, the app lacks those files until you restore them with `troupe snapshot restore`",
 				one.Path, one.App),

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -59,7 +60,7 @@ func (s *Snapshotter) volumeTrouble(v *snapshots.Volume, latest *snapshots.Snaps
 		return nil
 	}
 	t := troubleOf(v, "", trouble.Severity_WARNING)
-	t.Next = "troupe snapshot create " + v.Name
+	t.Step = reason.Do(reason.CreateSnapshot, v.Name)
 	last, limit := "it has none", overdueTime
 	if latest != nil {
 		last = "its last one is from " + format(latest.Time)
@@ -81,15 +82,15 @@ func (s *Snapshotter) volumeTrouble(v *snapshots.Volume, latest *snapshots.Snaps
 }
 
 func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Trouble) {
-	add := func(kind string, severity trouble.Severity, since int64, next, text string) {
-		found = append(found, &trouble.Trouble{Kind: kind, Severity: severity, Since: float64(since), Next: next, Text: text})
+	add := func(kind string, severity trouble.Severity, since int64, action, text string) {
+		found = append(found, &trouble.Trouble{Kind: kind, Severity: severity, Since: float64(since), Step: reason.Do(action), Text: text})
 	}
 	repository, record := s.settings().Repository, s.storage.record
 	for _, one := range []struct{ subject, kind, text, next string }{
-		{subjectList, "repository_unreadable", "the snapshots in " + repository + " can't be read", "troupe snapshot list"},
-		{subjectState, "state_snapshot_failed", "the state of the masters can't be saved", "troupe snapshot create"},
-		{subjectPrune, "repository_prune_failed", "unused data can't be removed from " + repository, "troupe snapshot prune"},
-		{subjectCheck, "repository_check_failed", "the repository " + repository + " can't be checked", "troupe snapshot check"},
+		{subjectList, "repository_unreadable", "the snapshots in " + repository + " can't be read", reason.ListSnapshots},
+		{subjectState, "state_snapshot_failed", "the state of the masters can't be saved", reason.CreateSnapshot},
+		{subjectPrune, "repository_prune_failed", "unused data can't be removed from " + repository, reason.PruneSnapshots},
+		{subjectCheck, "repository_check_failed", "the repository " + repository + " can't be checked", reason.CheckSnapshots},
 	} {
 		if f := s.failures.Get(one.subject); f != nil {
 			add(one.kind, trouble.Severity_WARNING, f.since, one.next, one.text+": "+f.text)
@@ -99,28 +100,30 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 		}
 	}
 	if record.Recovery != nil && s.settings().Secret == "" && s.uptime >= restoreIdleTime {
-		add("restore_unfinished", trouble.Severity_WARNING, s.settings().Since, "sudo troupe restore --kit=FILE",
-			"`troupe restore --kit` was interrupted after it had restored the state, so no snapshots can be taken or restored; repeat it without --force")
+		found = append(found, &trouble.Trouble{
+			Kind: "restore_unfinished", Severity: trouble.Severity_WARNING, Since: float64(s.settings().Since), Next: "sudo troupe restore --kit=FILE",
+			Text: "`troupe restore --kit` was interrupted after it had restored the state, so no snapshots can be taken or restored; repeat it without --force",
+		})
 	}
 	if record.Damage != "" {
-		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot list", fmt.Sprintf(
+		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, reason.ListSnapshots, fmt.Sprintf(
 			"some snapshots in %s may not be restorable, none are removed, and new ones can fail. `troupe snapshot check` ends this problem if it finds no damage. "+
 				"Otherwise, first restore the volumes that need it, from earlier snapshots if necessary. Then repeat `sudo troupe snapshot setup` with a new --to and --kit, and keep the former kit: %s",
 			repository, record.Damage))
 	} else if s.catalog.incomplete != "" {
-		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, "troupe snapshot check",
+		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, reason.CheckSnapshots,
 			fmt.Sprintf("some snapshots in %s can't be read, and none are removed: %s", repository, s.catalog.incomplete))
 	}
 	if len(record.Missing) > 0 {
-		add("snapshots_disappeared", trouble.Severity_CRITICAL, record.Missed, "troupe snapshot list", s.missingText())
+		add("snapshots_disappeared", trouble.Severity_CRITICAL, record.Missed, reason.ListSnapshots, s.missingText())
 	}
 	if other := s.usurper(); other != nil && !s.settings().ReadOnly {
-		add("repository_taken_over", trouble.Severity_WARNING, other.Time, "troupe snapshot list", fmt.Sprintf(
+		add("repository_taken_over", trouble.Severity_WARNING, other.Time, reason.ListSnapshots, fmt.Sprintf(
 			"another cluster writes to %s, last from %s at %s, so this one removes no snapshots; stop one of them, and repeat `troupe snapshot setup` in the other",
 			repository, other.Host, format(other.Time)))
 	}
 	if s.surveyFailed != 0 && now.Sub(time.Unix(s.surveyFailed, 0)) >= unknownTime && !s.settings().ReadOnly {
-		add("snapshots_suspended", trouble.Severity_WARNING, s.surveyFailed, "troupe volume list", "no snapshots of volumes are taken: "+s.survey.Error)
+		add("snapshots_suspended", trouble.Severity_WARNING, s.surveyFailed, reason.ListVolumes, "no snapshots of volumes are taken: "+s.survey.Error)
 	}
 	return found
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/internal/lookup"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -63,7 +64,7 @@ func (m *Master) findUnprotected(ctx context.Context) (found []*trouble.Trouble,
 	found = m.workloads.ExposedHosts(ctx, grantees)
 	report := func(daemon, remedy string) {
 		found = append(found, &trouble.Trouble{
-			Kind: "grants_unenforced", Next: "troupe access list",
+			Kind: "grants_unenforced", Step: reason.Do(reason.ListGrants),
 			Text: fmt.Sprintf("%s doesn't enforce grants, so users can bypass them; run `sudo troupe invite`, or %s", text.FirstLine(daemon), remedy),
 		})
 	}
@@ -91,7 +92,7 @@ func (m *Master) exposedServices(ctx context.Context) (found []*trouble.Trouble)
 		}
 		if name := text.FirstLine(info.GetName()); m.services.KindOf(info) != "" && m.isOpen(ctx, info.GetWebuiUrl()) {
 			found = append(found, &trouble.Trouble{
-				Kind: "unauthenticated", Key: name + ": ", Next: "troupe frameworks",
+				Kind: "unauthenticated", Key: name + ": ", Step: reason.Do(reason.ListFrameworks),
 				Text: fmt.Sprintf("anyone who reaches %s at %s can run commands without a credential; set its --http_credentials", name, address.Host),
 			})
 		}

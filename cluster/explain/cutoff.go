@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -20,7 +21,7 @@ func (s *snapshot) cutOffAgent(host string, since float64) *trouble.Trouble {
 func (s *snapshot) cutOffFramework(f *view.Framework) *trouble.Trouble {
 	name := nameOfFramework(f)
 	return &trouble.Trouble{
-		Kind: "framework_cut_off", Since: s.self.ElectedTime, Next: command("why", name),
+		Kind: "framework_cut_off", Since: s.self.ElectedTime, Step: reason.Do(reason.Explain, name),
 		Text: "framework " + name + " uses libmesos" + s.cutOff(),
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -63,7 +63,7 @@ func (s *snapshot) explainAbsence(lost *trouble.Trouble, id, host string) *troub
 	}
 	if s.isRevoked != nil && s.isRevoked(host) {
 		lost.Text += "; its host was revoked, so stop its tasks there and remove the agent, or let the host join again"
-		lost.Next = command("drain") + " --mark_gone " + text.ShellLine(id)
+		lost.Next, lost.Step = "", reason.Do(reason.MarkGone, id)
 		return lost
 	}
 	if s.failedStart == nil || host == "" {

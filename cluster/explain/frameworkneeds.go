@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -72,7 +73,7 @@ func waitingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		if awaited, name := f.Fact.AwaitedVolumes[0], nameOfFramework(f); now.Sub(atSeconds(awaited.Since)) >= usualStart {
 			found = append(found, &trouble.Trouble{
-				Kind: "framework_waits", Key: name + ": ", Observer: observerOf(f), Since: awaited.Since, Next: command("why", f.ID()),
+				Kind: "framework_waits", Key: name + ": ", Observer: observerOf(f), Since: awaited.Since, Step: reason.Do(reason.Explain, f.ID()),
 				Group: secrets.FrameworkGroup(f.Fact.Framework), Volume: awaited.Name, Reason: "volume " + awaited.Name,
 				Text: "framework " + name + " is waiting: " + awaited.Problem,
 			})
@@ -108,7 +109,7 @@ func missingReferences(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			}
 		}
 		found = append(found, &trouble.Trouble{
-			Kind: "references_missing", Key: name + ": ", Observer: observerOf(f), Group: group, Since: since, Next: command("why", f.ID()),
+			Kind: "references_missing", Key: name + ": ", Observer: observerOf(f), Group: group, Since: since, Step: reason.Do(reason.Explain, f.ID()),
 			Text: "the references of framework " + name + " are unknown, so " + effect + "; " + cause,
 		})
 	}

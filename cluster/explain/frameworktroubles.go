@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -51,7 +52,8 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		name := nameOfFramework(f)
 		gone := &trouble.Trouble{
-			Kind: kindFrameworkGone, Key: name + ": ", Observer: observerOf(f), Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Away(f.ID())), Next: command("why", name),
+			Kind: kindFrameworkGone, Key: name + ": ", Observer: observerOf(f), Severity: trouble.Severity_CRITICAL,
+			Since: inSeconds(s.view.Away(f.ID())), Step: reason.Do(reason.Explain, name),
 			Text: "framework " + name + " is disconnected",
 		}
 		if secrets.IsConfined(f.Fact.Framework.Labels) { // Like the problems that it reports, so that no deployer can raise an alarm.
@@ -129,7 +131,7 @@ func (s *snapshot) unattendedApps(f *view.Framework) (found []*trouble.Trouble) 
 		if name := nameOfFramework(f); !runs[id] {
 			found = append(found, &trouble.Trouble{
 				Kind: kindUnattended, Key: name + ": ", Observer: name, Group: path.Dir(id), Affected: []string{"app " + id}, AffectedCount: 1,
-				Text: "app " + id + " has no running instance, and " + name + " can't start one while it is disconnected", Next: command("why", name),
+				Text: "app " + id + " has no running instance, and " + name + " can't start one while it is disconnected", Step: reason.Do(reason.Explain, name),
 			})
 		}
 	}
@@ -186,7 +188,7 @@ func crashingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			continue
 		}
 		crashing := &trouble.Trouble{
-			Kind: "framework_restarts", Key: nameOfFramework(f) + ": ", Since: inSeconds(first), Next: command("why", nameOfFramework(f)),
+			Kind: "framework_restarts", Key: nameOfFramework(f) + ": ", Since: inSeconds(first), Step: reason.Do(reason.Explain, nameOfFramework(f)),
 			Text: fmt.Sprintf("framework %s keeps losing its connection, at least %d times so far; it may be crashing", nameOfFramework(f), len(recent)),
 		}
 		if info.GetHostname() != "" {
@@ -268,7 +270,7 @@ func failingTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			if failed := byName[name]; len(failed.times) >= manyFailures && !failed.recovered(f, now) {
 				found = append(found, newAffected([]*view.Task{failed.last}, f).addAffectedTasks(s.quoteObstacle(failed.last, &trouble.Trouble{
 					Kind: "task_failing", Key: nameOfFramework(f) + ": " + name + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
-					Since: slices.Min(failed.times), Next: command("cat", failed.last.GetTaskId().GetValue(), "stderr"),
+					Since: slices.Min(failed.times), Step: reason.Do(reason.TaskFile, failed.last.GetTaskId().GetValue(), "stderr"),
 					Text: fmt.Sprintf("task %s of %s has failed %d times", name, nameOfFramework(f), len(failed.times)),
 				})))
 			}
@@ -311,7 +313,7 @@ func (s *snapshot) allTasksFail(f *view.Framework, now time.Time) *trouble.Troub
 	}
 	one := &trouble.Trouble{
 		Kind: "tasks_failing", Key: nameOfFramework(f) + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
-		Since: failed[len(failed)-1].Failure().GetTimestamp(), Next: command("cat", last.GetTaskId().GetValue(), "stderr"),
+		Since: failed[len(failed)-1].Failure().GetTimestamp(), Step: reason.Do(reason.TaskFile, last.GetTaskId().GetValue(), "stderr"),
 		Text: fmt.Sprintf("all tasks of %s fail, %d so far", nameOfFramework(f), len(failed)),
 	}
 	one.Summary, one.Text = one.Text+termination.Of(currentStatus(last)).Summary(""), one.Text+"; the last one"
@@ -367,7 +369,8 @@ func unhealthyTasks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		first := unhealthy[0]
 		found = append(found, newAffected(unhealthy, f).addAffectedTasks(&trouble.Trouble{
-			Kind: "task_unhealthy", Key: nameOfFramework(f) + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework), Next: command("why", first.GetTaskId().GetValue()),
+			Kind: "task_unhealthy", Key: nameOfFramework(f) + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
+			Step: reason.Do(reason.Explain, first.GetTaskId().GetValue()),
 			Text: fmt.Sprintf("task %s of %s fails its health check", first.GetName(), nameOfFramework(f)),
 		}))
 	}
@@ -399,7 +402,7 @@ func slowTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		first := slow[0]
 		found = append(found, newAffected(slow, f).addAffectedTasks(s.quoteObstacle(first, &trouble.Trouble{
-			Kind: "task_slow", Key: nameOfFramework(f) + ": ", Since: inSeconds(since), Next: command("why", first.GetTaskId().GetValue()),
+			Kind: "task_slow", Key: nameOfFramework(f) + ": ", Since: inSeconds(since), Step: reason.Do(reason.Explain, first.GetTaskId().GetValue()),
 			Text: fmt.Sprintf("task %s of %s isn't running yet", first.GetName(), nameOfFramework(f)),
 		})))
 	}

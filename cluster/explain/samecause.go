@@ -99,7 +99,7 @@ func shareServices(all []*trouble.Trouble) {
 		}
 		for _, one := range all {
 			if one.Unit == failing.Unit && kinds.Of(one).IsAbsence() && slices.Equal(one.Hosts, failing.Hosts) {
-				failing.Cause, one.Next = one.Cause, failing.Next
+				failing.Cause, one.Next, one.Step = one.Cause, failing.Next, failing.Step
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -59,7 +60,7 @@ func (s *snapshot) incompleteSet(f *view.Framework, set view.Set, now time.Time)
 	hosts, isPlanned := s.awaitedHosts(set.Vacancies)
 	one := &trouble.Trouble{
 		Kind: kindSetIncomplete, Severity: trouble.Severity_WARNING, Key: name + ": ", Observer: observerOf(f), Hosts: hosts,
-		Group: secrets.FrameworkGroup(f.Fact.Framework), Since: inSeconds(first.Since), Next: command("why", f.ID()),
+		Group: secrets.FrameworkGroup(f.Fact.Framework), Since: inSeconds(first.Since), Step: reason.Do(reason.Explain, f.ID()),
 		Text: fmt.Sprintf("framework %s has no task for %d of %s of the set %q", name, len(set.Vacancies), count(set.Size, "member"), set.Name),
 	}
 	switch isWithinLimit := len(set.Vacancies) <= set.MaxUnavailable; {

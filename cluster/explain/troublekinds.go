@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/units"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -63,17 +64,18 @@ func leaderlessCluster(s *snapshot, _ time.Time) []*trouble.Trouble {
 	if s.self.Leader != nil {
 		return nil
 	}
-	reason, next := trouble.Split(s.self.Leaderless, s.self.Master.GetHostname())
-	next = cmp.Or(next, s.nextOfMasters(), command("masters"))
+	cause, next := trouble.Split(s.self.Leaderless, s.self.Master.GetHostname())
+	next, step := cmp.Or(next, s.nextOfMasters()), reason.Do(reason.ListMasters)
 	text, consequence := "no master leads", "; running tasks continue, but no new ones start"
 	if s.self.Elsewhere != "" {
-		text, consequence, next = "this master doesn't know whether another one leads", "", command("trouble")+" --master="+s.self.Elsewhere
+		text, consequence = "this master doesn't know whether another one leads", ""
+		next, step = "", reason.Do(reason.AskMaster, s.self.Elsewhere)
 	}
-	if reason != "" {
-		text += ": " + reason
+	if cause != "" {
+		text += ": " + cause
 	}
 	text += consequence
-	return []*trouble.Trouble{{Kind: "no_leader", Since: inSeconds(s.view.Leaderless()), Text: text, Next: next}}
+	return []*trouble.Trouble{{Kind: "no_leader", Since: inSeconds(s.view.Leaderless()), Text: text, Next: next, Step: step}}
 }
 
 // nextOfMasters returns the next step for the first problem between masters that this master's node has found, such as
@@ -133,11 +135,11 @@ func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 			continue
 		}
 		problem := &trouble.Trouble{
-			Kind: "agent_unreachable", Since: lost.UnreachableTime, Next: cmp.Or(agentLog(lost.Hostname), command("why", id)),
+			Kind: "agent_unreachable", Since: lost.UnreachableTime, Next: agentLog(lost.Hostname), Step: reason.Do(reason.Explain, id),
 			Text: "agent " + s.label(cmp.Or(lost.Hostname, id)) + " is unreachable; its tasks may still be running",
 		}
 		if s.hasSuccessor(lost) {
-			problem.Text, problem.Next = problem.Text+"; its host has registered with another ID", command("why", id)
+			problem.Text, problem.Next = problem.Text+"; its host has registered with another ID", ""
 			problem.Hosts = []string{id} // The host isn't lost.
 		} else {
 			s.explainAbsence(problem, id, lost.Hostname)
@@ -192,7 +194,7 @@ func (s *snapshot) agentsThat(meant func(*view.Agent) bool, describe func(*view.
 		}
 		one := describe(a)
 		one.Hosts = []string{hostOf(a)}
-		one.Next = cmp.Or(one.Next, command("why", s.argumentFor(a.ID(), hostOf(a))))
+		one.Step = cmp.Or(one.Step, reason.Do(reason.Explain, s.argumentFor(a.ID(), hostOf(a))))
 		found = append(found, suffering[a.ID()].addAffectedTasks(one))
 	}
 	return found
@@ -242,7 +244,8 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.DrainInfo != nil }, func(a *view.Agent) *trouble.Trouble {
 		draining := &trouble.Trouble{Kind: "agent_draining", Severity: trouble.Severity_NOTICE, Since: a.Fact.EstimatedDrainStartTime, Text: "agent " + s.label(hostOf(a)) + " is being drained"}
 		if a.Fact.DrainInfo.GetState() == mesos.DrainState_DRAINED {
-			draining.Text, draining.Next = "agent "+s.label(hostOf(a))+" is drained and gets no tasks", command("reactivate", s.argumentFor(a.ID(), hostOf(a)))
+			draining.Text = "agent " + s.label(hostOf(a)) + " is drained and gets no tasks"
+			draining.Step = reason.Do(reason.Reactivate, s.argumentFor(a.ID(), hostOf(a)))
 		} else if held := s.heldDrain(a); held != nil {
 			draining.Text = "agent " + s.label(hostOf(a)) + ": " + held.Text
 		} else if isOverdue(draining.Since, now) {
@@ -256,10 +259,13 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Deactivated && a.Fact.DrainInfo == nil && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
 		if failed := s.heldDrain(a); failed != nil {
-			return &trouble.Trouble{Kind: "drain_failed", Next: command("why", s.argumentFor(a.ID(), hostOf(a))), Text: "agent " + s.label(hostOf(a)) + " gets no new tasks: " + failed.Text}
+			return &trouble.Trouble{
+				Kind: "drain_failed", Step: reason.Do(reason.Explain, s.argumentFor(a.ID(), hostOf(a))),
+				Text: "agent " + s.label(hostOf(a)) + " gets no new tasks: " + failed.Text,
+			}
 		}
 		return &trouble.Trouble{
-			Kind: "agent_deactivated", Next: command("reactivate", s.argumentFor(a.ID(), hostOf(a))),
+			Kind: "agent_deactivated", Step: reason.Do(reason.Reactivate, s.argumentFor(a.ID(), hostOf(a))),
 			Text: "agent " + s.label(hostOf(a)) + " is deactivated and gets no new tasks",
 		}
 	})
@@ -293,7 +299,7 @@ func downMachines(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		host := machineName(machine.GetId())
 		down := &trouble.Trouble{
-			Kind: "agent_down", Hosts: []string{host}, Severity: trouble.Severity_NOTICE, Next: command("maintenance", "stop", host),
+			Kind: "agent_down", Hosts: []string{host}, Severity: trouble.Severity_NOTICE, Step: reason.Do(reason.EndMaintenance, host),
 			Text: "agent " + s.label(host) + " is down for maintenance and gets no tasks",
 		}
 		window := machine.GetUnavailability()

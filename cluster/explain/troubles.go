@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -196,25 +197,28 @@ func (t *Troubles) explainWaiting(ctx context.Context, s *snapshot, all []*troub
 			known[need] = t.shortageOf(ctx, s, room(), f, one)
 		}
 		if why := known[need]; why.text != "" {
-			one.Text, one.Next = one.Text+": "+why.text, why.next
+			one.Text, one.Next, one.Step = one.Text+": "+why.text, why.next.Command(), why.next
 		}
 	}
 }
 
 // shortage is the reason why a framework doesn't get a resource, with the next step.
-type shortage struct{ text, next string }
+type shortage struct {
+	text string
+	next *reason.Step
+}
 
 func (t *Troubles) shortageOf(ctx context.Context, s *snapshot, free room, f *view.Framework, waits *trouble.Trouble) shortage {
 	if quota := cmp.Or(free.limitInTheWay(f, waits.Lacks), free.guaranteeInTheWay(f, waits.Lacks)); quota != "" {
-		return shortage{quota, command("quota")}
+		return shortage{quota, reason.Do(reason.ListQuotas)}
 	}
 	if reserved, host := s.reservedForOthers(f, waits.Lacks); reserved != nil {
-		return shortage{reserved.Text, command("why", host)}
+		return shortage{reserved.Text, reason.Do(reason.Explain, host)}
 	}
 	if waits.Kind == kindNoOffers && !s.who.SeesOnlyGroups() {
 		if why, err := t.framework(ctx, s, f); err == nil && len(why.Reasons) > 0 {
 			first := slices.MinFunc(why.Reasons, func(a, b *Reason) int { return rank(a.Cause) - rank(b.Cause) })
-			return shortage{first.Text, command("why", nameOfFramework(f))}
+			return shortage{first.Text, reason.Do(reason.Explain, nameOfFramework(f))}
 		}
 	}
 	return shortage{}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -191,7 +192,7 @@ func (s *Store) Troubles(ctx context.Context) (found []*trouble.Trouble) {
 		return found
 	}
 	return append(found, &trouble.Trouble{
-		Kind: "images_incomplete", Next: "troupe image list", Affected: lost[:min(len(lost), maxAffected)], AffectedCount: uint32(len(lost)),
+		Kind: "images_incomplete", Step: reason.Do(reason.ListImages), Affected: lost[:min(len(lost), maxAffected)], AffectedCount: uint32(len(lost)),
 		Text: "agents can't pull some images, because no reachable master has all their files; start the missing masters, or push the images again",
 	})
 }

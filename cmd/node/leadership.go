@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -81,7 +82,7 @@ func (f *front) missingMasters(quorum int) finder {
 			return nil
 		}
 		found := &trouble.Trouble{
-			Kind: "master_missing", Severity: trouble.Severity_WARNING, Next: "troupe masters",
+			Kind: "master_missing", Severity: trouble.Severity_WARNING, Step: reason.Do(reason.ListMasters),
 			Text: fmt.Sprintf("only %d of %d masters are available", there, all),
 		}
 		if there <= quorum {

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -211,7 +212,7 @@ func (w *watchedImage) record(err error, now time.Time) {
 // trouble returns why other hosts can't pull the image; nil if no reason is known.
 func (w *watchedImage) trouble() *trouble.Trouble {
 	object, next := definitionOf(w.order.GetTaskId())
-	found := &trouble.Trouble{Next: next, Affected: []string{object}, AffectedCount: 1}
+	found := &trouble.Trouble{Step: next, Affected: []string{object}, AffectedCount: 1}
 	switch {
 	case w.denied:
 		registry := ""
@@ -223,7 +224,7 @@ func (w *watchedImage) trouble() *trouble.Trouble {
 			registry, loginOf(w.order), object)
 	case w.lost:
 		if id, isApp := strings.CutPrefix(object, "app "); isApp {
-			found.Next = text.ShellLine("troupe", "app", "restart", "--pull", id)
+			found.Step = reason.Do(reason.RestartPulling, id)
 		}
 		found.Kind = "image_lost"
 		found.Text = fmt.Sprintf("the registry no longer has the image '%s' of %s, so other hosts can't start it; "+

@@ -10,8 +10,8 @@ import (
 
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/secrets"
-	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -104,22 +104,23 @@ func (s *Composing) ImageTroubles() (found []*trouble.Trouble) {
 			continue
 		}
 		found = append(found, &trouble.Trouble{
-			Kind: trouble.KindDefinitionOutdated, Severity: trouble.Severity_CRITICAL, Next: next, Affected: []string{object}, AffectedCount: 1,
+			Kind: trouble.KindDefinitionOutdated, Severity: trouble.Severity_CRITICAL,
+			Step: next, Affected: []string{object}, AffectedCount: 1,
 			Text: fmt.Sprintf("%s is running, but would no longer start: image '%s': %v", object, imageOf(entry.order), entry.problem),
 		})
 	}
 	return append(found, s.unavailableImages()...)
 }
 
-// definitionOf returns the app or job of a task, and the command that shows it.
-func definitionOf(task *mesos.TaskID) (object, command string) {
+// definitionOf returns the app or job of a task, and the step that shows it.
+func definitionOf(task *mesos.TaskID) (object string, next *reason.Step) {
 	id := task.GetValue()
 	if parts := strings.Split(id, ":"); len(parts) > 3 && parts[0] == "ct" {
-		return "job " + parts[3], text.ShellLine("troupe", "job", "history", parts[3])
+		return "job " + parts[3], reason.Do(reason.ShowJob, parts[3])
 	}
 	if end := strings.LastIndex(id, ".instance-"); end > 0 {
 		app := "/" + strings.ReplaceAll(id[:end], "_", "/")
-		return "app " + app, text.ShellLine("troupe", "app", "show", app)
+		return "app " + app, reason.Do(reason.ShowApp, app)
 	}
-	return "task " + id, text.ShellLine("troupe", "why", id)
+	return "task " + id, reason.Do(reason.Explain, id)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/internal/diskusage"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -144,7 +145,7 @@ func (u *Usage) Troubles(context.Context) (found []*trouble.Trouble) {
 		}
 		if namedvolume.Reserved(u.known[directory]) {
 			one.Text += "; if it needs that space, raise its size in the definition of its app"
-			one.Volume, one.Next = name, "troupe volume list"
+			one.Volume, one.Step, one.Next, one.OnHost = name, reason.Do(reason.ListVolumes), "", false
 		}
 		found = append(found, one)
 	}

@@ -31,6 +31,8 @@ const (
 	SecondWriter = "second-writer"
 	// RevertImage means that a rollback runs an earlier image on files that a later one may have converted.
 	RevertImage = "revert-image"
+	// RestoreFailed means that a rollback restores a version that has failed.
+	RestoreFailed = "restore-failed"
 	// LoseMajority means that a replicated database may lose writes or stay down.
 	LoseMajority = "lose-majority"
 	// LoseAccess means that a user can no longer use the cluster.
@@ -44,7 +46,9 @@ const (
 )
 
 // Kinds lists all kinds.
-var Kinds = []string{DeleteData, LeaveData, SecondWriter, RevertImage, LoseMajority, LoseAccess, ClosePort, ExposeSecret, DropOverride}
+var Kinds = []string{
+	DeleteData, LeaveData, SecondWriter, RevertImage, RestoreFailed, LoseMajority, LoseAccess, ClosePort, ExposeSecret, DropOverride,
+}
 
 // New returns a consequence with a formatted text.
 func New(kind, subject, format string, args ...any) *Consequence {
@@ -81,11 +85,11 @@ func (a *Acceptance) Missing(all []*Consequence) (missing []*Consequence) {
 	return missing
 }
 
-// Forced returns the acceptance of a forced rollback. It also contains the consequences that concern files without deleting them.
+// Forced returns the acceptance of a forced rollback. It also contains the consequences of rollbacks that delete no files.
 func (a *Acceptance) Forced(all []*Consequence) *Acceptance {
 	forced := &Acceptance{Keys: slices.Clone(a.GetKeys())}
 	for _, c := range all {
-		if c.Kind == LeaveData || c.Kind == SecondWriter || c.Kind == RevertImage {
+		if c.Kind == LeaveData || c.Kind == SecondWriter || c.Kind == RevertImage || c.Kind == RestoreFailed {
 			forced.Keys = append(forced.Keys, c.Key())
 		}
 	}

@@ -701,6 +701,8 @@ type AppRecord struct {
 	Crashed []string `protobuf:"bytes,41,rep,name=crashed" json:"crashed,omitempty"`
 	// The last restart for a new value of a secret.
 	SecretRestart *SecretRestart `protobuf:"bytes,42,opt,name=secret_restart,json=secretRestart" json:"secret_restart,omitempty"`
+	// The last time that an operation has undone its own change.
+	AutomaticRollback *AutomaticRollback `protobuf:"bytes,45,opt,name=automatic_rollback,json=automaticRollback" json:"automatic_rollback,omitempty"`
 	// The app is a service of Compose that an admin of / has created, and no deployer has changed.
 	// Its needs decide whether it stays confined.
 	AdminsOnly *bool `protobuf:"varint,130,opt,name=admins_only,json=adminsOnly" json:"admins_only,omitempty"`
@@ -931,6 +933,13 @@ func (x *AppRecord) GetSecretRestart() *SecretRestart {
 	return nil
 }
 
+func (x *AppRecord) GetAutomaticRollback() *AutomaticRollback {
+	if x != nil {
+		return x.AutomaticRollback
+	}
+	return nil
+}
+
 func (x *AppRecord) GetAdminsOnly() bool {
 	if x != nil && x.AdminsOnly != nil {
 		return *x.AdminsOnly
@@ -1013,6 +1022,77 @@ func (x *EarlyCrashes) GetLastAt() string {
 	return ""
 }
 
+type AutomaticRollback struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version that the rollback has created.
+	Version *string `protobuf:"bytes,1,opt,name=version" json:"version,omitempty"`
+	// Why the change has failed, as a clause.
+	Failure *string `protobuf:"bytes,2,opt,name=failure" json:"failure,omitempty"`
+	// The app that has caused the failure, which can be another one, and its failed task.
+	AppId         *string `protobuf:"bytes,3,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	TaskId        *string `protobuf:"bytes,4,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AutomaticRollback) Reset() {
+	*x = AutomaticRollback{}
+	mi := &file_marathon_deployment_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AutomaticRollback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AutomaticRollback) ProtoMessage() {}
+
+func (x *AutomaticRollback) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AutomaticRollback.ProtoReflect.Descriptor instead.
+func (*AutomaticRollback) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *AutomaticRollback) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *AutomaticRollback) GetFailure() string {
+	if x != nil && x.Failure != nil {
+		return *x.Failure
+	}
+	return ""
+}
+
+func (x *AutomaticRollback) GetAppId() string {
+	if x != nil && x.AppId != nil {
+		return *x.AppId
+	}
+	return ""
+}
+
+func (x *AutomaticRollback) GetTaskId() string {
+	if x != nil && x.TaskId != nil {
+		return *x.TaskId
+	}
+	return ""
+}
+
 type SecretRestart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       *string                `protobuf:"bytes,1,opt,name=version" json:"version,omitempty"`
@@ -1023,7 +1103,7 @@ type SecretRestart struct {
 
 func (x *SecretRestart) Reset() {
 	*x = SecretRestart{}
-	mi := &file_marathon_deployment_proto_msgTypes[11]
+	mi := &file_marathon_deployment_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1115,7 @@ func (x *SecretRestart) String() string {
 func (*SecretRestart) ProtoMessage() {}
 
 func (x *SecretRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[11]
+	mi := &file_marathon_deployment_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1128,7 @@ func (x *SecretRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRestart.ProtoReflect.Descriptor instead.
 func (*SecretRestart) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{11}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SecretRestart) GetVersion() string {
@@ -1080,7 +1160,7 @@ type ImageRecord struct {
 
 func (x *ImageRecord) Reset() {
 	*x = ImageRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[12]
+	mi := &file_marathon_deployment_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1172,7 @@ func (x *ImageRecord) String() string {
 func (*ImageRecord) ProtoMessage() {}
 
 func (x *ImageRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[12]
+	mi := &file_marathon_deployment_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1185,7 @@ func (x *ImageRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRecord.ProtoReflect.Descriptor instead.
 func (*ImageRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{12}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ImageRecord) GetConfiguration() string {
@@ -1194,7 +1274,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x99\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xec\n" +
 	"\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
@@ -1223,7 +1303,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\fby_operation\x18M \x01(\bR\vbyOperation\x12B\n" +
 	"\rearly_crashes\x18( \x01(\v2\x1d.troupe.marathon.EarlyCrashesR\fearlyCrashes\x12\x18\n" +
 	"\acrashed\x18) \x03(\tR\acrashed\x12E\n" +
-	"\x0esecret_restart\x18* \x01(\v2\x1e.troupe.marathon.SecretRestartR\rsecretRestart\x12 \n" +
+	"\x0esecret_restart\x18* \x01(\v2\x1e.troupe.marathon.SecretRestartR\rsecretRestart\x12Q\n" +
+	"\x12automatic_rollback\x18- \x01(\v2\".troupe.marathon.AutomaticRollbackR\x11automaticRollback\x12 \n" +
 	"\vadmins_only\x18\x82\x01 \x01(\bR\n" +
 	"adminsOnly\x12\x15\n" +
 	"\x05given\x18\x83\x01 \x03(\tR\x05given\x12\x1b\n" +
@@ -1234,7 +1315,12 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\fEarlyCrashes\x12$\n" +
 	"\rconfiguration\x18\x01 \x01(\tR\rconfiguration\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x05R\x05count\x12\x17\n" +
-	"\alast_at\x18\x03 \x01(\tR\x06lastAt\"C\n" +
+	"\alast_at\x18\x03 \x01(\tR\x06lastAt\"w\n" +
+	"\x11AutomaticRollback\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x18\n" +
+	"\afailure\x18\x02 \x01(\tR\afailure\x12\x15\n" +
+	"\x06app_id\x18\x03 \x01(\tR\x05appId\x12\x17\n" +
+	"\atask_id\x18\x04 \x01(\tR\x06taskId\"C\n" +
 	"\rSecretRestart\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x18\n" +
 	"\asecrets\x18\x02 \x03(\tR\asecrets\"{\n" +
@@ -1256,7 +1342,7 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
@@ -1269,47 +1355,49 @@ var file_marathon_deployment_proto_goTypes = []any{
 	(*Rebalancing)(nil),          // 8: troupe.marathon.Rebalancing
 	(*AppRecord)(nil),            // 9: troupe.marathon.AppRecord
 	(*EarlyCrashes)(nil),         // 10: troupe.marathon.EarlyCrashes
-	(*SecretRestart)(nil),        // 11: troupe.marathon.SecretRestart
-	(*ImageRecord)(nil),          // 12: troupe.marathon.ImageRecord
-	nil,                          // 13: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	nil,                          // 14: troupe.marathon.AppRecord.AuthorsEntry
-	(*ReadinessCheckResult)(nil), // 15: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 16: troupe.marathon.App
-	(*Leaving)(nil),              // 17: troupe.marathon.Leaving
-	(*TaskFailure)(nil),          // 18: troupe.marathon.TaskFailure
-	(*Preemption)(nil),           // 19: troupe.marathon.Preemption
-	(*RolloutRecord)(nil),        // 20: troupe.marathon.RolloutRecord
-	(*durationpb.Duration)(nil),  // 21: google.protobuf.Duration
+	(*AutomaticRollback)(nil),    // 11: troupe.marathon.AutomaticRollback
+	(*SecretRestart)(nil),        // 12: troupe.marathon.SecretRestart
+	(*ImageRecord)(nil),          // 13: troupe.marathon.ImageRecord
+	nil,                          // 14: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	nil,                          // 15: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 16: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 17: troupe.marathon.App
+	(*Leaving)(nil),              // 18: troupe.marathon.Leaving
+	(*TaskFailure)(nil),          // 19: troupe.marathon.TaskFailure
+	(*Preemption)(nil),           // 20: troupe.marathon.Preemption
+	(*RolloutRecord)(nil),        // 21: troupe.marathon.RolloutRecord
+	(*durationpb.Duration)(nil),  // 22: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	15, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	16, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	16, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
-	13, // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	17, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	14, // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
 	6,  // 7: troupe.marathon.DeploymentRecord.replacements:type_name -> troupe.marathon.Replacement
 	5,  // 8: troupe.marathon.DeploymentRecord.groups:type_name -> troupe.marathon.ChangedGroup
 	4,  // 9: troupe.marathon.ChangedGroup.before:type_name -> troupe.marathon.GroupRecord
 	4,  // 10: troupe.marathon.ChangedGroup.after:type_name -> troupe.marathon.GroupRecord
-	17, // 11: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
-	16, // 12: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	14, // 13: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
-	18, // 14: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	19, // 15: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	18, // 11: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
+	17, // 12: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	15, // 13: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	19, // 14: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	20, // 15: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
 	7,  // 16: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
 	8,  // 17: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
-	12, // 18: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
-	20, // 19: troupe.marathon.AppRecord.rollout:type_name -> troupe.marathon.RolloutRecord
+	13, // 18: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
+	21, // 19: troupe.marathon.AppRecord.rollout:type_name -> troupe.marathon.RolloutRecord
 	10, // 20: troupe.marathon.AppRecord.early_crashes:type_name -> troupe.marathon.EarlyCrashes
-	11, // 21: troupe.marathon.AppRecord.secret_restart:type_name -> troupe.marathon.SecretRestart
-	21, // 22: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	12, // 21: troupe.marathon.AppRecord.secret_restart:type_name -> troupe.marathon.SecretRestart
+	11, // 22: troupe.marathon.AppRecord.automatic_rollback:type_name -> troupe.marathon.AutomaticRollback
+	22, // 23: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -1327,7 +1415,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -174,7 +174,11 @@ type Revision struct {
 	// It comes from exactly the files that the user has named. Absent for the command of 0.4.0, which also read override files.
 	ExactFiles *bool `protobuf:"varint,15,opt,name=exact_files,json=exactFiles" json:"exact_files,omitempty"`
 	// No request has made it. It records what ran before the next revision, and its key is the newest version of its apps.
-	Recorded      *bool `protobuf:"varint,16,opt,name=recorded" json:"recorded,omitempty"`
+	Recorded *bool `protobuf:"varint,16,opt,name=recorded" json:"recorded,omitempty"`
+	// Why it hasn't succeeded, as a clause; empty if that is unknown.
+	Failure string `protobuf:"bytes,17,opt,name=failure" json:"failure,omitempty"`
+	// Its operation has restored the former versions by itself.
+	RolledBack    bool `protobuf:"varint,18,opt,name=rolled_back,json=rolledBack" json:"rolled_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -317,6 +321,20 @@ func (x *Revision) GetExactFiles() bool {
 func (x *Revision) GetRecorded() bool {
 	if x != nil && x.Recorded != nil {
 		return *x.Recorded
+	}
+	return false
+}
+
+func (x *Revision) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *Revision) GetRolledBack() bool {
+	if x != nil {
+		return x.RolledBack
 	}
 	return false
 }
@@ -798,7 +816,7 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\rProjectRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x127\n" +
-	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\xe9\x04\n" +
+	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\xa4\x05\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x125\n" +
@@ -818,7 +836,10 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\askipped\x18\x0e \x03(\tR\askipped\x12&\n" +
 	"\vexact_files\x18\x0f \x01(\bB\x05\xaa\x01\x02\b\x01R\n" +
 	"exactFiles\x12!\n" +
-	"\brecorded\x18\x10 \x01(\bB\x05\xaa\x01\x02\b\x01R\brecorded\"X\n" +
+	"\brecorded\x18\x10 \x01(\bB\x05\xaa\x01\x02\b\x01R\brecorded\x12\x18\n" +
+	"\afailure\x18\x11 \x01(\tR\afailure\x12\x1f\n" +
+	"\vrolled_back\x18\x12 \x01(\bR\n" +
+	"rolledBack\"X\n" +
 	"\x05State\x12\r\n" +
 	"\tDEPLOYING\x10\x00\x12\n" +
 	"\n" +

@@ -6,6 +6,7 @@
 package reason
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,31 +15,54 @@ import (
 
 // The actions of steps, with their arguments.
 const (
-	Explain      = "explain"       // NAME
-	AppLogs      = "app-logs"      // APP
-	PreviousLogs = "previous-logs" // APP
-	TaskLogs     = "task-logs"     // TASK
-	TaskFile     = "task-file"     // TASK FILE
-	CheckLogs    = "check-logs"    // TASK FILE
-	Start        = "start"         // APP
-	StartGroup   = "start-group"   // GROUP
-	Restart      = "restart"       // APP
-	Scale        = "scale"         // APP INSTANCES
-	RollBack     = "roll-back"     // APP
-	Cancel       = "cancel"        // APP
-	Promote      = "promote"       // APP
-	Wipe         = "wipe"          // APP TASK
-	MarkGone     = "mark-gone"     // AGENT
-	JobLogs      = "job-logs"      // JOB
-	RunJob       = "run-job"       // JOB
-	BatchLogs    = "batch-logs"    // ID
-	RetryBatch   = "retry-batch"   // ID
-	ListAgents   = "list-agents"
-	ListRoles    = "list-roles"
-	ListProblems = "list-problems"
-	ListUsage    = "list-usage"
-	ListVolumes  = "list-volumes"
-	ListWindows  = "list-windows"
+	Explain        = "explain"         // NAME
+	AppLogs        = "app-logs"        // APP
+	PreviousLogs   = "previous-logs"   // APP
+	TaskLogs       = "task-logs"       // TASK
+	TaskFile       = "task-file"       // TASK FILE
+	CheckLogs      = "check-logs"      // TASK FILE
+	Start          = "start"           // APP
+	StartGroup     = "start-group"     // GROUP
+	Restart        = "restart"         // APP
+	Scale          = "scale"           // APP INSTANCES
+	RollBack       = "roll-back"       // APP
+	Cancel         = "cancel"          // APP
+	Promote        = "promote"         // APP
+	Wipe           = "wipe"            // APP TASK
+	MarkGone       = "mark-gone"       // AGENT
+	JobLogs        = "job-logs"        // JOB
+	RunJob         = "run-job"         // JOB
+	BatchLogs      = "batch-logs"      // ID
+	RetryBatch     = "retry-batch"     // ID
+	ShowApp        = "show-app"        // APP
+	ShowJob        = "show-job"        // JOB
+	ShowBatch      = "show-batch"      // ID
+	RollBackGroup  = "roll-back-group" // GROUP
+	ListRevisions  = "list-revisions"  // GROUP
+	Reactivate     = "reactivate"      // AGENT
+	EndMaintenance = "end-maintenance" // HOST
+	SetSecret      = "set-secret"      // SECRET
+	TestReceiver   = "test-receiver"   // RECEIVER
+	CreateSnapshot = "create-snapshot" // [VOLUME]
+	ListSnapshots  = "list-snapshots"  // [VOLUME]
+	ListGrants     = "list-grants"     // [GROUP]
+	AskMaster      = "ask-master"      // ADDRESS
+	RestartPulling = "restart-pulling" // APP
+	CheckSnapshots = "check-snapshots"
+	PruneSnapshots = "prune-snapshots"
+	ListFrameworks = "list-frameworks"
+	ListImages     = "list-images"
+	ListJobs       = "list-jobs"
+	ListMasters    = "list-masters"
+	ListQuotas     = "list-quotas"
+	ListTasks      = "list-tasks"
+	ListTokens     = "list-tokens"
+	ListAgents     = "list-agents"
+	ListRoles      = "list-roles"
+	ListProblems   = "list-problems"
+	ListUsage      = "list-usage"
+	ListVolumes    = "list-volumes"
+	ListWindows    = "list-windows"
 )
 
 // commands contains the words before the arguments of each action.
@@ -48,8 +72,19 @@ var commands = map[string]string{
 	Cancel: "app cancel", Promote: "app promote", Wipe: "app wipe", MarkGone: "drain --mark_gone", ListAgents: "agents",
 	ListProblems: "trouble", ListUsage: "top", ListVolumes: "volume list", ListWindows: "maintenance", ListRoles: "roles",
 	JobLogs: "job logs", RunJob: "job run", BatchLogs: "batch logs --failed", RetryBatch: "batch retry",
-	StartGroup: "app start --group",
+	StartGroup: "app start --group", ShowApp: "app show", ShowJob: "job history", ShowBatch: "batch show",
+	RollBackGroup: "app rollback --group", ListRevisions: "app versions --group", Reactivate: "reactivate", EndMaintenance: "maintenance stop",
+	SetSecret: "secret set", TestReceiver: "alert test", CreateSnapshot: "snapshot create", ListSnapshots: "snapshot list",
+	ListGrants: "access list", AskMaster: "trouble --master", RestartPulling: "app restart --pull", CheckSnapshots: "snapshot check",
+	PruneSnapshots: "snapshot prune", ListFrameworks: "frameworks", ListImages: "image list", ListJobs: "job list", ListMasters: "masters",
+	ListQuotas: "quota", ListTasks: "tasks", ListTokens: "token list",
 }
+
+// Actions returns all actions, sorted.
+func Actions() []string { return slices.Sorted(maps.Keys(commands)) }
+
+// Do returns a step without a text, for a problem.
+func Do(action string, arguments ...string) *Step { return &Step{Action: action, Arguments: arguments} }
 
 // AddRoom is the advice for requests that exceed the available resources.
 const AddRoom = "Request less, or add larger agents."
@@ -99,9 +134,14 @@ func (x *Reason) Instructions() string {
 
 // Command returns the command line of a step; empty if its action is unknown.
 func (x *Step) Command() string {
-	words, isKnown := commands[x.Action]
-	if !isKnown {
+	words, isKnown := commands[x.GetAction()]
+	switch {
+	case !isKnown:
 		return ""
+	case x.Action == AskMaster:
+		return "troupe " + words + "=" + text.ShellLine(x.Arguments...)
+	case slices.ContainsFunc(x.Arguments, func(argument string) bool { return strings.HasPrefix(argument, "-") }):
+		words += " --"
 	}
 	return text.ShellLine(slices.Concat([]string{"troupe"}, strings.Fields(words), x.Arguments)...)
 }

@@ -92,7 +92,7 @@ func (x Job_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Job_Kind.Descriptor instead.
 func (Job_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17, 0}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type SnapshotterConfig struct {
@@ -252,7 +252,9 @@ type Record struct {
 	// What has failed and not succeeded since. The next leading master continues to report it.
 	Failures []*FailingJob `protobuf:"bytes,11,rep,name=failures" json:"failures,omitempty"`
 	// An admin has decided against a setup.
-	Declined      bool `protobuf:"varint,12,opt,name=declined" json:"declined,omitempty"`
+	Declined bool `protobuf:"varint,12,opt,name=declined" json:"declined,omitempty"`
+	// The restores in progress, and those that have failed recently.
+	Restores      []*VolumeRestore `protobuf:"bytes,13,rep,name=restores" json:"restores,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -371,6 +373,236 @@ func (x *Record) GetDeclined() bool {
 	return false
 }
 
+func (x *Record) GetRestores() []*VolumeRestore {
+	if x != nil {
+		return x.Restores
+	}
+	return nil
+}
+
+// Volumes that the leading master fills from snapshots, and then makes current together. As a request, it adds or replaces the entry
+// with its ID, and has the response Outcome. The snapshotter also sends it to the runner, with each report until its end.
+type VolumeRestore struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	// The name of the Marathon that has the volumes.
+	Manager string            `protobuf:"bytes,2,opt,name=manager" json:"manager,omitempty"`
+	Volumes []*RestoredVolume `protobuf:"bytes,3,rep,name=volumes" json:"volumes,omitempty"`
+	// 0 while it is in progress.
+	Ended int64 `protobuf:"varint,4,opt,name=ended" json:"ended,omitempty"`
+	// Why it has failed. An entry that has ended without an error is removed.
+	Error string `protobuf:"bytes,5,opt,name=error" json:"error,omitempty"`
+	// Only in responses to clients: what it is doing or waiting for.
+	Progress      string `protobuf:"bytes,6,opt,name=progress" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeRestore) Reset() {
+	*x = VolumeRestore{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeRestore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeRestore) ProtoMessage() {}
+
+func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeRestore.ProtoReflect.Descriptor instead.
+func (*VolumeRestore) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *VolumeRestore) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *VolumeRestore) GetManager() string {
+	if x != nil {
+		return x.Manager
+	}
+	return ""
+}
+
+func (x *VolumeRestore) GetVolumes() []*RestoredVolume {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *VolumeRestore) GetEnded() int64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
+func (x *VolumeRestore) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *VolumeRestore) GetProgress() string {
+	if x != nil {
+		return x.Progress
+	}
+	return ""
+}
+
+type RestoredVolume struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	// The ID of the snapshot, and the size of the new generation in MB; 0: the present size.
+	Snapshot string `protobuf:"bytes,2,opt,name=snapshot" json:"snapshot,omitempty"`
+	Size     int64  `protobuf:"varint,3,opt,name=size" json:"size,omitempty"`
+	// The new generation, as NAME@GENERATION.
+	Generation    string `protobuf:"bytes,4,opt,name=generation" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoredVolume) Reset() {
+	*x = RestoredVolume{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoredVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoredVolume) ProtoMessage() {}
+
+func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
+func (*RestoredVolume) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RestoredVolume) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RestoredVolume) GetSnapshot() string {
+	if x != nil {
+		return x.Snapshot
+	}
+	return ""
+}
+
+func (x *RestoredVolume) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *RestoredVolume) GetGeneration() string {
+	if x != nil {
+		return x.Generation
+	}
+	return ""
+}
+
+// The body of POST /snapshots/replace, which starts a VolumeRestore. Response: Outcome.
+type ReplaceVolumes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of a snapshot, which is restored to its own volume.
+	Id string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	// One of these is required if its apps have other volumes. With `together`, these return to the same moment.
+	Together      bool `protobuf:"varint,2,opt,name=together" json:"together,omitempty"`
+	Alone         bool `protobuf:"varint,3,opt,name=alone" json:"alone,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceVolumes) Reset() {
+	*x = ReplaceVolumes{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceVolumes) ProtoMessage() {}
+
+func (x *ReplaceVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceVolumes.ProtoReflect.Descriptor instead.
+func (*ReplaceVolumes) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReplaceVolumes) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ReplaceVolumes) GetTogether() bool {
+	if x != nil {
+		return x.Together
+	}
+	return false
+}
+
+func (x *ReplaceVolumes) GetAlone() bool {
+	if x != nil {
+		return x.Alone
+	}
+	return false
+}
+
 type FailingJob struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of a volume, or a job for the whole repository.
@@ -384,7 +616,7 @@ type FailingJob struct {
 
 func (x *FailingJob) Reset() {
 	*x = FailingJob{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +628,7 @@ func (x *FailingJob) String() string {
 func (*FailingJob) ProtoMessage() {}
 
 func (x *FailingJob) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +641,7 @@ func (x *FailingJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailingJob.ProtoReflect.Descriptor instead.
 func (*FailingJob) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{3}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FailingJob) GetSubject() string {
@@ -452,7 +684,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +696,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +709,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Recovery) GetUntil() int64 {
@@ -533,7 +765,7 @@ type HostPath struct {
 
 func (x *HostPath) Reset() {
 	*x = HostPath{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +777,7 @@ func (x *HostPath) String() string {
 func (*HostPath) ProtoMessage() {}
 
 func (x *HostPath) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +790,7 @@ func (x *HostPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPath.ProtoReflect.Descriptor instead.
 func (*HostPath) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *HostPath) GetApp() string {
@@ -602,7 +834,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -614,7 +846,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -627,7 +859,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Settings) GetRepository() string {
@@ -716,7 +948,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +960,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +973,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Policy) GetSchedule() string {
@@ -792,7 +1024,7 @@ type Keep struct {
 
 func (x *Keep) Reset() {
 	*x = Keep{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +1036,7 @@ func (x *Keep) String() string {
 func (*Keep) ProtoMessage() {}
 
 func (x *Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +1049,7 @@ func (x *Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keep.ProtoReflect.Descriptor instead.
 func (*Keep) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Keep) GetHours() uint32 {
@@ -905,7 +1137,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +1149,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1162,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Snapshot) GetId() string {
@@ -1144,7 +1376,7 @@ type LoadDue struct {
 
 func (x *LoadDue) Reset() {
 	*x = LoadDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1388,7 @@ func (x *LoadDue) String() string {
 func (*LoadDue) ProtoMessage() {}
 
 func (x *LoadDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1401,7 @@ func (x *LoadDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadDue.ProtoReflect.Descriptor instead.
 func (*LoadDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
 }
 
 type TickDue struct {
@@ -1180,7 +1412,7 @@ type TickDue struct {
 
 func (x *TickDue) Reset() {
 	*x = TickDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1424,7 @@ func (x *TickDue) String() string {
 func (*TickDue) ProtoMessage() {}
 
 func (x *TickDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1437,7 @@ func (x *TickDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TickDue.ProtoReflect.Descriptor instead.
 func (*TickDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 type ReminderDue struct {
@@ -1216,7 +1448,7 @@ type ReminderDue struct {
 
 func (x *ReminderDue) Reset() {
 	*x = ReminderDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1460,7 @@ func (x *ReminderDue) String() string {
 func (*ReminderDue) ProtoMessage() {}
 
 func (x *ReminderDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1473,7 @@ func (x *ReminderDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReminderDue.ProtoReflect.Descriptor instead.
 func (*ReminderDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 // Response: Surveyed.
@@ -1255,7 +1487,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1499,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1512,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Survey) GetBeforeSetup() bool {
@@ -1306,7 +1538,7 @@ type Surveyed struct {
 
 func (x *Surveyed) Reset() {
 	*x = Surveyed{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1550,7 @@ func (x *Surveyed) String() string {
 func (*Surveyed) ProtoMessage() {}
 
 func (x *Surveyed) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,7 +1563,7 @@ func (x *Surveyed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Surveyed.ProtoReflect.Descriptor instead.
 func (*Surveyed) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Surveyed) GetAgents() []*Agent {
@@ -1372,7 +1604,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1616,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1629,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Agent) GetId() string {
@@ -1445,7 +1677,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1689,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1702,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Volume) GetName() string {
@@ -1611,7 +1843,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1855,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1868,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Job) GetId() string {
@@ -1747,7 +1979,7 @@ type CancelJob struct {
 
 func (x *CancelJob) Reset() {
 	*x = CancelJob{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1991,7 @@ func (x *CancelJob) String() string {
 func (*CancelJob) ProtoMessage() {}
 
 func (x *CancelJob) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +2004,7 @@ func (x *CancelJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJob.ProtoReflect.Descriptor instead.
 func (*CancelJob) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CancelJob) GetId() string {
@@ -1791,7 +2023,7 @@ type AbandonJobs struct {
 
 func (x *AbandonJobs) Reset() {
 	*x = AbandonJobs{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +2035,7 @@ func (x *AbandonJobs) String() string {
 func (*AbandonJobs) ProtoMessage() {}
 
 func (x *AbandonJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +2048,7 @@ func (x *AbandonJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonJobs.ProtoReflect.Descriptor instead.
 func (*AbandonJobs) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 type JobsAbandoned struct {
@@ -1829,7 +2061,7 @@ type JobsAbandoned struct {
 
 func (x *JobsAbandoned) Reset() {
 	*x = JobsAbandoned{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +2073,7 @@ func (x *JobsAbandoned) String() string {
 func (*JobsAbandoned) ProtoMessage() {}
 
 func (x *JobsAbandoned) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +2086,7 @@ func (x *JobsAbandoned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobsAbandoned.ProtoReflect.Descriptor instead.
 func (*JobsAbandoned) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobsAbandoned) GetRunning() uint32 {
@@ -1885,7 +2117,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2129,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2142,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobFinished) GetId() string {
@@ -1981,7 +2213,7 @@ type VolumeSize struct {
 
 func (x *VolumeSize) Reset() {
 	*x = VolumeSize{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2225,7 @@ func (x *VolumeSize) String() string {
 func (*VolumeSize) ProtoMessage() {}
 
 func (x *VolumeSize) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2238,7 @@ func (x *VolumeSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
 func (*VolumeSize) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VolumeSize) GetAgentId() string {
@@ -2041,7 +2273,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2285,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2298,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Failure) GetVolume() string {
@@ -2099,7 +2331,7 @@ type JobReport struct {
 
 func (x *JobReport) Reset() {
 	*x = JobReport{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2343,7 @@ func (x *JobReport) String() string {
 func (*JobReport) ProtoMessage() {}
 
 func (x *JobReport) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2356,7 @@ func (x *JobReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobReport.ProtoReflect.Descriptor instead.
 func (*JobReport) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobReport) GetId() string {
@@ -2176,7 +2408,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2420,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2433,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Order) GetJob() *Job {
@@ -2243,7 +2475,7 @@ type Setup struct {
 
 func (x *Setup) Reset() {
 	*x = Setup{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2487,7 @@ func (x *Setup) String() string {
 func (*Setup) ProtoMessage() {}
 
 func (x *Setup) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2500,7 @@ func (x *Setup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setup.ProtoReflect.Descriptor instead.
 func (*Setup) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Setup) GetSettings() *Settings {
@@ -2295,7 +2527,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2539,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2552,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Configure) GetSettings() *Settings {
@@ -2345,7 +2577,7 @@ type CreateSnapshots struct {
 
 func (x *CreateSnapshots) Reset() {
 	*x = CreateSnapshots{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2589,7 @@ func (x *CreateSnapshots) String() string {
 func (*CreateSnapshots) ProtoMessage() {}
 
 func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2602,7 @@ func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshots.ProtoReflect.Descriptor instead.
 func (*CreateSnapshots) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CreateSnapshots) GetVolume() string {
@@ -2410,7 +2642,7 @@ type RestoreSnapshot struct {
 
 func (x *RestoreSnapshot) Reset() {
 	*x = RestoreSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2422,7 +2654,7 @@ func (x *RestoreSnapshot) String() string {
 func (*RestoreSnapshot) ProtoMessage() {}
 
 func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2435,7 +2667,7 @@ func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshot.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RestoreSnapshot) GetId() string {
@@ -2483,7 +2715,7 @@ type CancelRestore struct {
 
 func (x *CancelRestore) Reset() {
 	*x = CancelRestore{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2727,7 @@ func (x *CancelRestore) String() string {
 func (*CancelRestore) ProtoMessage() {}
 
 func (x *CancelRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2740,7 @@ func (x *CancelRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestore.ProtoReflect.Descriptor instead.
 func (*CancelRestore) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CancelRestore) GetPersistenceId() string {
@@ -2528,7 +2760,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2772,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2785,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeleteSnapshot) GetId() string {
@@ -2574,7 +2806,7 @@ type CheckRepository struct {
 
 func (x *CheckRepository) Reset() {
 	*x = CheckRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2818,7 @@ func (x *CheckRepository) String() string {
 func (*CheckRepository) ProtoMessage() {}
 
 func (x *CheckRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2831,7 @@ func (x *CheckRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRepository.ProtoReflect.Descriptor instead.
 func (*CheckRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckRepository) GetAll() bool {
@@ -2620,7 +2852,7 @@ type PruneRepository struct {
 
 func (x *PruneRepository) Reset() {
 	*x = PruneRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2864,7 @@ func (x *PruneRepository) String() string {
 func (*PruneRepository) ProtoMessage() {}
 
 func (x *PruneRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2877,7 @@ func (x *PruneRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneRepository.ProtoReflect.Descriptor instead.
 func (*PruneRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PruneRepository) GetSurvey() *Surveyed {
@@ -2665,7 +2897,7 @@ type AcceptVolume struct {
 
 func (x *AcceptVolume) Reset() {
 	*x = AcceptVolume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2677,7 +2909,7 @@ func (x *AcceptVolume) String() string {
 func (*AcceptVolume) ProtoMessage() {}
 
 func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2690,7 +2922,7 @@ func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptVolume.ProtoReflect.Descriptor instead.
 func (*AcceptVolume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AcceptVolume) GetVolume() string {
@@ -2709,7 +2941,7 @@ type Decline struct {
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	mi := &file_snapshots_snapshots_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2953,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	mi := &file_snapshots_snapshots_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2966,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{35}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{38}
 }
 
 // The result of a request, which can take hours.
@@ -2763,7 +2995,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[36]
+	mi := &file_snapshots_snapshots_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +3007,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[36]
+	mi := &file_snapshots_snapshots_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +3020,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{36}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Outcome) GetStatus() uint32 {
@@ -2870,7 +3102,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[37]
+	mi := &file_snapshots_snapshots_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2882,7 +3114,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[37]
+	mi := &file_snapshots_snapshots_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2895,7 +3127,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{37}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{40}
 }
 
 // Also the response to GET /snapshots.
@@ -2918,14 +3150,16 @@ type Status struct {
 	// A check or restore has found damage.
 	Damaged bool `protobuf:"varint,8,opt,name=damaged" json:"damaged,omitempty"`
 	// Record.declined.
-	Declined      bool `protobuf:"varint,9,opt,name=declined" json:"declined,omitempty"`
+	Declined bool `protobuf:"varint,9,opt,name=declined" json:"declined,omitempty"`
+	// Record.restores.
+	Restores      []*VolumeRestore `protobuf:"bytes,10,rep,name=restores" json:"restores,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[38]
+	mi := &file_snapshots_snapshots_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2937,7 +3171,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[38]
+	mi := &file_snapshots_snapshots_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2950,7 +3184,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{38}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Status) GetSettings() *Settings {
@@ -3016,6 +3250,13 @@ func (x *Status) GetDeclined() bool {
 	return false
 }
 
+func (x *Status) GetRestores() []*VolumeRestore {
+	if x != nil {
+		return x.Restores
+	}
+	return nil
+}
+
 // The snapshotter sends this to the runner, for `troupe trouble` and the metrics.
 type Report struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -3031,7 +3272,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[39]
+	mi := &file_snapshots_snapshots_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3043,7 +3284,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[39]
+	mi := &file_snapshots_snapshots_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3056,7 +3297,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{39}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Report) GetSettings() *Settings {
@@ -3103,7 +3344,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
 	"\venvironment\x18\x03 \x03(\tR\venvironment\x12\x17\n" +
 	"\assh_key\x18\x04 \x01(\tR\x06sshKey\x12&\n" +
-	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xba\x03\n" +
+	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xf7\x03\n" +
 	"\x06Record\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x12\x16\n" +
 	"\x06pruned\x18\x02 \x01(\x03R\x06pruned\x12\x18\n" +
@@ -3119,7 +3360,26 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\baccepted\x18\n" +
 	" \x03(\v2\x1a.troupe.snapshots.SnapshotR\baccepted\x128\n" +
 	"\bfailures\x18\v \x03(\v2\x1c.troupe.snapshots.FailingJobR\bfailures\x12\x1a\n" +
-	"\bdeclined\x18\f \x01(\bR\bdeclined\"R\n" +
+	"\bdeclined\x18\f \x01(\bR\bdeclined\x12;\n" +
+	"\brestores\x18\r \x03(\v2\x1f.troupe.snapshots.VolumeRestoreR\brestores\"\xbd\x01\n" +
+	"\rVolumeRestore\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\amanager\x18\x02 \x01(\tR\amanager\x12:\n" +
+	"\avolumes\x18\x03 \x03(\v2 .troupe.snapshots.RestoredVolumeR\avolumes\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\x03R\x05ended\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1a\n" +
+	"\bprogress\x18\x06 \x01(\tR\bprogress\"t\n" +
+	"\x0eRestoredVolume\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\bsnapshot\x18\x02 \x01(\tR\bsnapshot\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x04 \x01(\tR\n" +
+	"generation\"R\n" +
+	"\x0eReplaceVolumes\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\btogether\x18\x02 \x01(\bR\btogether\x12\x14\n" +
+	"\x05alone\x18\x03 \x01(\bR\x05alone\"R\n" +
 	"\n" +
 	"FailingJob\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x14\n" +
@@ -3342,7 +3602,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\askipped\x18\t \x03(\v2\x19.troupe.snapshots.FailureR\askipped\x12\x18\n" +
 	"\aexpired\x18\n" +
 	" \x01(\rR\aexpired\"\v\n" +
-	"\tGetStatus\"\xc6\x02\n" +
+	"\tGetStatus\"\x83\x03\n" +
 	"\x06Status\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x128\n" +
 	"\tsnapshots\x18\x02 \x03(\v2\x1a.troupe.snapshots.SnapshotR\tsnapshots\x12\x16\n" +
@@ -3352,7 +3612,9 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\tR\x05error\x122\n" +
 	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\x12\x18\n" +
 	"\adamaged\x18\b \x01(\bR\adamaged\x12\x1a\n" +
-	"\bdeclined\x18\t \x01(\bR\bdeclined\"\xc9\x01\n" +
+	"\bdeclined\x18\t \x01(\bR\bdeclined\x12;\n" +
+	"\brestores\x18\n" +
+	" \x03(\v2\x1f.troupe.snapshots.VolumeRestoreR\brestores\"\xc9\x01\n" +
 	"\x06Report\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x123\n" +
 	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x122\n" +
@@ -3374,95 +3636,101 @@ func file_snapshots_snapshots_proto_rawDescGZIP() []byte {
 }
 
 var file_snapshots_snapshots_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_snapshots_snapshots_proto_goTypes = []any{
 	(Job_Kind)(0),             // 0: troupe.snapshots.Job.Kind
 	(*SnapshotterConfig)(nil), // 1: troupe.snapshots.SnapshotterConfig
 	(*Target)(nil),            // 2: troupe.snapshots.Target
 	(*Record)(nil),            // 3: troupe.snapshots.Record
-	(*FailingJob)(nil),        // 4: troupe.snapshots.FailingJob
-	(*Recovery)(nil),          // 5: troupe.snapshots.Recovery
-	(*HostPath)(nil),          // 6: troupe.snapshots.HostPath
-	(*Settings)(nil),          // 7: troupe.snapshots.Settings
-	(*Policy)(nil),            // 8: troupe.snapshots.Policy
-	(*Keep)(nil),              // 9: troupe.snapshots.Keep
-	(*Snapshot)(nil),          // 10: troupe.snapshots.Snapshot
-	(*LoadDue)(nil),           // 11: troupe.snapshots.LoadDue
-	(*TickDue)(nil),           // 12: troupe.snapshots.TickDue
-	(*ReminderDue)(nil),       // 13: troupe.snapshots.ReminderDue
-	(*Survey)(nil),            // 14: troupe.snapshots.Survey
-	(*Surveyed)(nil),          // 15: troupe.snapshots.Surveyed
-	(*Agent)(nil),             // 16: troupe.snapshots.Agent
-	(*Volume)(nil),            // 17: troupe.snapshots.Volume
-	(*Job)(nil),               // 18: troupe.snapshots.Job
-	(*CancelJob)(nil),         // 19: troupe.snapshots.CancelJob
-	(*AbandonJobs)(nil),       // 20: troupe.snapshots.AbandonJobs
-	(*JobsAbandoned)(nil),     // 21: troupe.snapshots.JobsAbandoned
-	(*JobFinished)(nil),       // 22: troupe.snapshots.JobFinished
-	(*VolumeSize)(nil),        // 23: troupe.snapshots.VolumeSize
-	(*Failure)(nil),           // 24: troupe.snapshots.Failure
-	(*JobReport)(nil),         // 25: troupe.snapshots.JobReport
-	(*Order)(nil),             // 26: troupe.snapshots.Order
-	(*Setup)(nil),             // 27: troupe.snapshots.Setup
-	(*Configure)(nil),         // 28: troupe.snapshots.Configure
-	(*CreateSnapshots)(nil),   // 29: troupe.snapshots.CreateSnapshots
-	(*RestoreSnapshot)(nil),   // 30: troupe.snapshots.RestoreSnapshot
-	(*CancelRestore)(nil),     // 31: troupe.snapshots.CancelRestore
-	(*DeleteSnapshot)(nil),    // 32: troupe.snapshots.DeleteSnapshot
-	(*CheckRepository)(nil),   // 33: troupe.snapshots.CheckRepository
-	(*PruneRepository)(nil),   // 34: troupe.snapshots.PruneRepository
-	(*AcceptVolume)(nil),      // 35: troupe.snapshots.AcceptVolume
-	(*Decline)(nil),           // 36: troupe.snapshots.Decline
-	(*Outcome)(nil),           // 37: troupe.snapshots.Outcome
-	(*GetStatus)(nil),         // 38: troupe.snapshots.GetStatus
-	(*Status)(nil),            // 39: troupe.snapshots.Status
-	(*Report)(nil),            // 40: troupe.snapshots.Report
-	(*trouble.Trouble)(nil),   // 41: troupe.trouble.Trouble
+	(*VolumeRestore)(nil),     // 4: troupe.snapshots.VolumeRestore
+	(*RestoredVolume)(nil),    // 5: troupe.snapshots.RestoredVolume
+	(*ReplaceVolumes)(nil),    // 6: troupe.snapshots.ReplaceVolumes
+	(*FailingJob)(nil),        // 7: troupe.snapshots.FailingJob
+	(*Recovery)(nil),          // 8: troupe.snapshots.Recovery
+	(*HostPath)(nil),          // 9: troupe.snapshots.HostPath
+	(*Settings)(nil),          // 10: troupe.snapshots.Settings
+	(*Policy)(nil),            // 11: troupe.snapshots.Policy
+	(*Keep)(nil),              // 12: troupe.snapshots.Keep
+	(*Snapshot)(nil),          // 13: troupe.snapshots.Snapshot
+	(*LoadDue)(nil),           // 14: troupe.snapshots.LoadDue
+	(*TickDue)(nil),           // 15: troupe.snapshots.TickDue
+	(*ReminderDue)(nil),       // 16: troupe.snapshots.ReminderDue
+	(*Survey)(nil),            // 17: troupe.snapshots.Survey
+	(*Surveyed)(nil),          // 18: troupe.snapshots.Surveyed
+	(*Agent)(nil),             // 19: troupe.snapshots.Agent
+	(*Volume)(nil),            // 20: troupe.snapshots.Volume
+	(*Job)(nil),               // 21: troupe.snapshots.Job
+	(*CancelJob)(nil),         // 22: troupe.snapshots.CancelJob
+	(*AbandonJobs)(nil),       // 23: troupe.snapshots.AbandonJobs
+	(*JobsAbandoned)(nil),     // 24: troupe.snapshots.JobsAbandoned
+	(*JobFinished)(nil),       // 25: troupe.snapshots.JobFinished
+	(*VolumeSize)(nil),        // 26: troupe.snapshots.VolumeSize
+	(*Failure)(nil),           // 27: troupe.snapshots.Failure
+	(*JobReport)(nil),         // 28: troupe.snapshots.JobReport
+	(*Order)(nil),             // 29: troupe.snapshots.Order
+	(*Setup)(nil),             // 30: troupe.snapshots.Setup
+	(*Configure)(nil),         // 31: troupe.snapshots.Configure
+	(*CreateSnapshots)(nil),   // 32: troupe.snapshots.CreateSnapshots
+	(*RestoreSnapshot)(nil),   // 33: troupe.snapshots.RestoreSnapshot
+	(*CancelRestore)(nil),     // 34: troupe.snapshots.CancelRestore
+	(*DeleteSnapshot)(nil),    // 35: troupe.snapshots.DeleteSnapshot
+	(*CheckRepository)(nil),   // 36: troupe.snapshots.CheckRepository
+	(*PruneRepository)(nil),   // 37: troupe.snapshots.PruneRepository
+	(*AcceptVolume)(nil),      // 38: troupe.snapshots.AcceptVolume
+	(*Decline)(nil),           // 39: troupe.snapshots.Decline
+	(*Outcome)(nil),           // 40: troupe.snapshots.Outcome
+	(*GetStatus)(nil),         // 41: troupe.snapshots.GetStatus
+	(*Status)(nil),            // 42: troupe.snapshots.Status
+	(*Report)(nil),            // 43: troupe.snapshots.Report
+	(*trouble.Trouble)(nil),   // 44: troupe.trouble.Trouble
 }
 var file_snapshots_snapshots_proto_depIdxs = []int32{
-	7,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
-	5,  // 1: troupe.snapshots.Record.recovery:type_name -> troupe.snapshots.Recovery
-	10, // 2: troupe.snapshots.Record.accepted:type_name -> troupe.snapshots.Snapshot
-	4,  // 3: troupe.snapshots.Record.failures:type_name -> troupe.snapshots.FailingJob
-	6,  // 4: troupe.snapshots.Recovery.host_paths:type_name -> troupe.snapshots.HostPath
-	8,  // 5: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
-	9,  // 6: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
-	9,  // 7: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
-	16, // 8: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
-	17, // 9: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
-	17, // 10: troupe.snapshots.Surveyed.paths:type_name -> troupe.snapshots.Volume
-	16, // 11: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
-	8,  // 12: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
-	0,  // 13: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
-	16, // 14: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
-	10, // 15: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
-	10, // 16: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
-	10, // 17: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
-	24, // 18: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
-	23, // 19: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
-	22, // 20: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
-	18, // 21: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
-	2,  // 22: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
-	7,  // 23: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
-	2,  // 24: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
-	7,  // 25: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
-	15, // 26: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
-	16, // 27: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
-	15, // 28: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
-	10, // 29: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
-	24, // 30: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
-	24, // 31: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
-	7,  // 32: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
-	10, // 33: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
-	23, // 34: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
-	7,  // 35: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
-	41, // 36: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
-	10, // 37: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	10, // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
+	8,  // 1: troupe.snapshots.Record.recovery:type_name -> troupe.snapshots.Recovery
+	13, // 2: troupe.snapshots.Record.accepted:type_name -> troupe.snapshots.Snapshot
+	7,  // 3: troupe.snapshots.Record.failures:type_name -> troupe.snapshots.FailingJob
+	4,  // 4: troupe.snapshots.Record.restores:type_name -> troupe.snapshots.VolumeRestore
+	5,  // 5: troupe.snapshots.VolumeRestore.volumes:type_name -> troupe.snapshots.RestoredVolume
+	9,  // 6: troupe.snapshots.Recovery.host_paths:type_name -> troupe.snapshots.HostPath
+	11, // 7: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
+	12, // 8: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
+	12, // 9: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
+	19, // 10: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
+	20, // 11: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
+	20, // 12: troupe.snapshots.Surveyed.paths:type_name -> troupe.snapshots.Volume
+	19, // 13: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
+	11, // 14: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
+	0,  // 15: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
+	19, // 16: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
+	13, // 17: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
+	13, // 18: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
+	13, // 19: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
+	27, // 20: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
+	26, // 21: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
+	25, // 22: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
+	21, // 23: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
+	2,  // 24: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
+	10, // 25: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
+	2,  // 26: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
+	10, // 27: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
+	18, // 28: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
+	19, // 29: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
+	18, // 30: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
+	13, // 31: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
+	27, // 32: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
+	27, // 33: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
+	10, // 34: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
+	13, // 35: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
+	26, // 36: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
+	4,  // 37: troupe.snapshots.Status.restores:type_name -> troupe.snapshots.VolumeRestore
+	10, // 38: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
+	44, // 39: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
+	13, // 40: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_snapshots_snapshots_proto_init() }
@@ -3476,7 +3744,7 @@ func file_snapshots_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshots_snapshots_proto_rawDesc), len(file_snapshots_snapshots_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

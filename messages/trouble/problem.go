@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -89,7 +90,8 @@ func MasterOutside(address, problem string, severity Severity) *Trouble {
 	host, _, _ := net.SplitHostPort(address)
 	short, command := Split(problem, host)
 	return &Trouble{
-		Kind: KindMasterOutside, Hosts: []string{host}, Severity: severity, Text: "master " + address + " can't participate: " + short, Next: cmp.Or(command, "troupe masters"),
+		Kind: KindMasterOutside, Hosts: []string{host}, Severity: severity, Text: "master " + address + " can't participate: " + short,
+		Next: cmp.Or(command, "troupe masters"), Step: reason.Do(reason.ListMasters),
 	}
 }
 

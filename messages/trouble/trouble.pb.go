@@ -7,6 +7,7 @@
 package trouble
 
 import (
+	reason "github.com/troupe-project/troupe/messages/reason"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -136,6 +137,8 @@ type Trouble struct {
 	AffectedCount uint32   `protobuf:"varint,6,opt,name=affected_count,json=affectedCount" json:"affected_count,omitempty"`
 	// Command that shows details or fixes the problem.
 	Next string `protobuf:"bytes,7,opt,name=next" json:"next,omitempty"`
+	// That command as data, for pages; absent if it needs a shell. Observers set either field, and kinds.Complete derives `next`.
+	Step *reason.Step `protobuf:"bytes,22,opt,name=step" json:"step,omitempty"`
 	// The command must run on the observer's host. The master adds the way there, and clears this field.
 	OnHost bool `protobuf:"varint,21,opt,name=on_host,json=onHost" json:"on_host,omitempty"`
 	// The resource that is missing in offers, such as "cpus"; empty for other problems.
@@ -247,6 +250,13 @@ func (x *Trouble) GetNext() string {
 	return ""
 }
 
+func (x *Trouble) GetStep() *reason.Step {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
 func (x *Trouble) GetOnHost() bool {
 	if x != nil {
 		return x.OnHost
@@ -349,9 +359,9 @@ var File_trouble_trouble_proto protoreflect.FileDescriptor
 
 const file_trouble_trouble_proto_rawDesc = "" +
 	"\n" +
-	"\x15trouble/trouble.proto\x12\x0etroupe.trouble\"?\n" +
+	"\x15trouble/trouble.proto\x12\x0etroupe.trouble\x1a\x13reason/reason.proto\"?\n" +
 	"\bTroubles\x123\n" +
-	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xbe\x04\n" +
+	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xe7\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x124\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x18.troupe.trouble.SeverityR\bseverity\x12\x12\n" +
@@ -359,7 +369,8 @@ const file_trouble_trouble_proto_rawDesc = "" +
 	"\x05since\x18\x04 \x01(\x01R\x05since\x12\x1a\n" +
 	"\baffected\x18\x05 \x03(\tR\baffected\x12%\n" +
 	"\x0eaffected_count\x18\x06 \x01(\rR\raffectedCount\x12\x12\n" +
-	"\x04next\x18\a \x01(\tR\x04next\x12\x17\n" +
+	"\x04next\x18\a \x01(\tR\x04next\x12'\n" +
+	"\x04step\x18\x16 \x01(\v2\x13.troupe.reason.StepR\x04step\x12\x17\n" +
 	"\aon_host\x18\x15 \x01(\bR\x06onHost\x12\x14\n" +
 	"\x05lacks\x18\b \x01(\tR\x05lacks\x12\x16\n" +
 	"\x06others\x18\t \x01(\rR\x06others\x12\x14\n" +
@@ -397,19 +408,21 @@ func file_trouble_trouble_proto_rawDescGZIP() []byte {
 var file_trouble_trouble_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_trouble_trouble_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_trouble_trouble_proto_goTypes = []any{
-	(Severity)(0),    // 0: troupe.trouble.Severity
-	(*Troubles)(nil), // 1: troupe.trouble.Troubles
-	(*Trouble)(nil),  // 2: troupe.trouble.Trouble
+	(Severity)(0),       // 0: troupe.trouble.Severity
+	(*Troubles)(nil),    // 1: troupe.trouble.Troubles
+	(*Trouble)(nil),     // 2: troupe.trouble.Trouble
+	(*reason.Step)(nil), // 3: troupe.reason.Step
 }
 var file_trouble_trouble_proto_depIdxs = []int32{
 	2, // 0: troupe.trouble.Troubles.troubles:type_name -> troupe.trouble.Trouble
 	0, // 1: troupe.trouble.Trouble.severity:type_name -> troupe.trouble.Severity
-	2, // 2: troupe.trouble.Trouble.consequences:type_name -> troupe.trouble.Trouble
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	3, // 2: troupe.trouble.Trouble.step:type_name -> troupe.reason.Step
+	2, // 3: troupe.trouble.Trouble.consequences:type_name -> troupe.trouble.Trouble
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_trouble_trouble_proto_init() }

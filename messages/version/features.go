@@ -48,6 +48,7 @@ var Features = []Feature{
 	OperationSteps,
 	HostPathSnapshots,
 	DeclinedSnapshots,
+	VolumeRestores,
 	{7, "limits of simultaneous starts", "upgradeStrategy.maximumStarts", Servers},
 	GivenPorts,
 	{7, "TCP ports of load balancers", "tcp", Servers},
@@ -65,6 +66,9 @@ var OperationSteps = Feature{7, "steps of operations", "", Servers}
 
 // HostPathSnapshots are those that an earlier master would take for the snapshots of a volume, which more users may restore.
 var HostPathSnapshots = Feature{7, "snapshots of host paths", "", Servers | Agents}
+
+// VolumeRestores are restores in the record of the snapshotter, which an earlier master wouldn't continue.
+var VolumeRestores = Feature{7, "restores by the masters", "", Servers}
 
 // DeclinedSnapshots is a record of the snapshotter without settings.
 var DeclinedSnapshots = Feature{7, "declined snapshots", "", Servers}

@@ -208,6 +208,6 @@ func (j *job) trouble(kind string, severity trouble.Severity, predicate string) 
 	text := fmt.Sprintf("batch job %d %s", j.id(), predicate)
 	return &trouble.Trouble{
 		Kind: kind, Severity: severity, Text: text, Summary: text, Group: j.spec().Group,
-		Affected: []string{"job " + j.subject()}, AffectedCount: 1, Next: fmt.Sprint("troupe batch show ", j.id()),
+		Affected: []string{"job " + j.subject()}, AffectedCount: 1, Step: reason.Do(reason.ShowBatch, fmt.Sprint(j.id())),
 	}
 }

@@ -21,7 +21,7 @@ const presentRules = 1
 // audit returns the current rules that a stored job breaks.
 func audit(record *pb.JobRecord) []*trouble.Trouble {
 	job := record.Job
-	found := confine.Audit{Object: "job " + job.Name, Next: confine.ExportCommand}
+	found := confine.Audit{Object: "job " + job.Name}
 	confine.Labels(job, nil, found.Report(confine.Ignored))
 	if !job.GetConfined() {
 		return found.Troubles

@@ -16,9 +16,9 @@ import (
 	"github.com/troupe-project/troupe/messages/consequence"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -389,7 +389,7 @@ func (c *Chronos) revisionTroubles() (found []*trouble.Trouble) {
 			found = append(found, &trouble.Trouble{
 				Kind: "revision_incomplete", Group: group, Affected: []string{"job " + name}, AffectedCount: 1,
 				Text: fmt.Sprintf("project %s is partly applied: job %s lacks revision %d: %s. Apply the file again", group, name, last.Number, last.Refusals[name]),
-				Next: text.ShellLine("troupe", "app", "versions", "--group", group),
+				Step: reason.Do(reason.ListRevisions, group),
 			})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -71,7 +72,7 @@ func (c *Chronos) quotaTrouble(job *pb.Job) *trouble.Trouble {
 	}
 	report := func(format string, args ...any) *trouble.Trouble {
 		return &trouble.Trouble{
-			Kind: "job_quota", Severity: trouble.Severity_WARNING, Reason: fmt.Sprintf(format, args...), Next: "troupe quota",
+			Kind: "job_quota", Severity: trouble.Severity_WARNING, Reason: fmt.Sprintf(format, args...), Step: reason.Do(reason.ListQuotas),
 			Text: "job " + job.Name + " can't run: " + fmt.Sprintf(format, args...),
 		}
 	}

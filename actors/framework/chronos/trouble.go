@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -85,10 +86,10 @@ func (c *Chronos) overdue(j *job, now time.Time) *trouble.Trouble {
 	r := j.record
 	c.changed = c.changed || len(r.Runs) > 0 || c.waiting.Has(j.name()) // It can become overdue without an event.
 	isLate := func(due int64) bool { return due != 0 && now.Sub(time.UnixMilli(due)) >= overdueTime }
-	report := func(due int64, reason string, hosts ...string) *trouble.Trouble {
+	report := func(due int64, why string, hosts ...string) *trouble.Trouble {
 		return &trouble.Trouble{
-			Kind: "job_overdue", Severity: trouble.Severity_WARNING, Since: float64(due) / 1e3, Hosts: hosts, Reason: cmp.Or(reason, "overdue"),
-			Text: "job " + j.name() + " is overdue" + reason, Next: "troupe job history " + text.ShellLine(j.name()),
+			Kind: "job_overdue", Severity: trouble.Severity_WARNING, Since: float64(due) / 1e3, Hosts: hosts, Reason: cmp.Or(why, "overdue"),
+			Text: "job " + j.name() + " is overdue" + why, Step: reason.Do(reason.ShowJob, j.name()),
 		}
 	}
 	for _, run := range r.Runs {
@@ -122,7 +123,7 @@ func (j *job) failing(disableAfter int32) *trouble.Trouble {
 	if failures == 0 || job.Disabled && (disableAfter == 0 || failures < disableAfter) {
 		return nil
 	}
-	one := &trouble.Trouble{Kind: "job_failing", Severity: trouble.Severity_WARNING, Next: "troupe job history " + text.ShellLine(job.Name)}
+	one := &trouble.Trouble{Kind: "job_failing", Severity: trouble.Severity_WARNING, Step: reason.Do(reason.ShowJob, job.Name)}
 	one.Text = fmt.Sprintf("job %s has failed", job.Name)
 	for i := len(j.record.Past) - 1; i >= 0 && j.record.Past[i].State != mesos.TaskState_TASK_FINISHED.String(); i-- {
 		run := j.record.Past[i]
@@ -177,12 +178,12 @@ func (c *Chronos) waits(j *job, now time.Time) *trouble.Trouble {
 	o := j.obstacle
 	one := &trouble.Trouble{
 		Kind: "job_waits", Severity: trouble.Severity_WARNING, Since: float64(wish.Due) / 1e3, Lacks: o.lacks(),
-		Text: "job " + j.name() + " is due but waiting: " + j.unused(), Next: "troupe job list",
+		Text: "job " + j.name() + " is due but waiting: " + j.unused(), Step: reason.Do(reason.ListJobs),
 		Volume: o.volume, Hosts: slices.Concat(o.awaited, j.hosts()),
 	}
 	one.Reason = strings.Join(slices.Concat([]string{o.kind}, strings.Fields(o.volume), j.hosts()), " ")
 	if len(j.hosts()) > 0 { // Only the master knows whether these hosts are too small, full or drained.
-		one.Next = "troupe why " + text.ShellLine(j.name())
+		one.Step = reason.Do(reason.Explain, j.name())
 	}
 	if o.kind == "" {
 		one.Kind, one.Text = "no_offers", "job "+j.name()+" is due but has received no offers"

@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -18,9 +19,9 @@ func audit(def *pb.App) []*trouble.Trouble {
 	if def == nil {
 		return nil
 	}
-	found := confine.Audit{Object: "app " + def.GetId(), Next: "troupe app show " + def.GetId()}
+	found := confine.Audit{Object: "app " + def.GetId(), Step: reason.Do(reason.ShowApp, def.GetId())}
 	if definition.IsPod(def) {
-		found.Object, found.Next = "pod "+def.GetId(), confine.ExportCommand
+		found.Object, found.Step = "pod "+def.GetId(), nil
 	}
 	confine.Labels(asWritten(def), nil, found.Report(confine.Ignored))
 	if def.GetConfined() {

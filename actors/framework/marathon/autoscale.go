@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -241,7 +242,7 @@ func (m *Marathon) autoscaleTroubles() (found []*trouble.Trouble) {
 			continue
 		}
 		one := &trouble.Trouble{
-			Kind: kind, Severity: trouble.Severity_WARNING, Since: inSeconds(a.scaler.since), Next: "troupe why " + id,
+			Kind: kind, Severity: trouble.Severity_WARNING, Since: inSeconds(a.scaler.since), Step: reason.Do(reason.Explain, id),
 			Text: "app " + id + " can't be scaled automatically", Reason: kind, Affected: []string{"app " + id}, AffectedCount: 1,
 		}
 		if kind == autoscaleAtMaximum {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -33,7 +34,7 @@ func heldText(id string) string {
 func heldTrouble(a *app) *trouble.Trouble {
 	id := a.id()
 	return &trouble.Trouble{
-		Kind: "app_held", Severity: trouble.Severity_NOTICE, Next: "troupe app restart " + id,
+		Kind: "app_held", Severity: trouble.Severity_NOTICE, Step: reason.Do(reason.Restart, id),
 		Text: "app " + id + " is waiting: " + heldText(id),
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -166,7 +167,7 @@ func (a *app) uncoveredText() string {
 
 func (a *app) uncoveredTrouble() *trouble.Trouble {
 	return &trouble.Trouble{
-		Kind: "agents_uncovered", Severity: trouble.Severity_WARNING, Since: inSeconds(a.queue.since), Next: "troupe why " + a.id(),
+		Kind: "agents_uncovered", Severity: trouble.Severity_WARNING, Since: inSeconds(a.queue.since), Step: reason.Do(reason.Explain, a.id()),
 		Text: "app " + a.id() + " should run on every agent, but has no instance on " + a.uncoveredText(),
 	}
 }

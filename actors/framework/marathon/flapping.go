@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -111,7 +112,10 @@ func (o *outages) trouble(now time.Duration, a *app) *trouble.Trouble {
 		severity, state, count = trouble.Severity_CRITICAL, "has been unavailable", n
 	}
 	text := fmt.Sprintf("app %s %s %d times in the last %v minutes", a.id(), state, count, flapWindow.Minutes())
-	flapping := &trouble.Trouble{Kind: "app_flapping", Severity: severity, Since: inSeconds(first.since), Text: text, Reason: reasonUnready, Next: "troupe why " + a.id()}
+	flapping := &trouble.Trouble{
+		Kind: "app_flapping", Severity: severity, Since: inSeconds(first.since), Text: text, Reason: reasonUnready,
+		Step: reason.Do(reason.Explain, a.id()),
+	}
 	return quoteCheck(flapping, lastCheckFailure(a))
 }
 

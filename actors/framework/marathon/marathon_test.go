@@ -879,7 +879,7 @@ func withoutRepetitions(report *wire.ReportTroubles) *wire.ReportTroubles {
 	report = proto.CloneOf(report)
 	report.Revision = nil
 	for _, one := range report.Troubles {
-		if one.Output == "" {
+		if one.Step = nil; one.Output == "" {
 			one.Summary = ""
 		}
 		if one.Output = ""; one.Reason != kinds.ReasonNoResponse {

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -83,7 +84,7 @@ func (m *Marathon) primaryTrouble(s *framework.Session, id string) *trouble.Trou
 		return nil
 	}
 	return &trouble.Trouble{
-		Kind: "app_primary", Severity: trouble.Severity_CRITICAL, Since: inSeconds(since.time()), Next: "troupe why " + id,
+		Kind: "app_primary", Severity: trouble.Severity_CRITICAL, Since: inSeconds(since.time()), Step: reason.Do(reason.Explain, id),
 		Text: "app " + id + " needs exactly one primary",
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -201,7 +202,8 @@ func (m *Marathon) reclaimedTroubles() (found []*trouble.Trouble) {
 			}
 			text, next := reclaimedText(i)
 			found = append(found, &trouble.Trouble{
-				Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: "app " + a.id() + " " + text, Affected: []string{"app " + a.id()}, AffectedCount: 1, Next: next,
+				Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: "app " + a.id() + " " + text, Affected: []string{"app " + a.id()}, AffectedCount: 1,
+				Step: next,
 			})
 		}
 	}
@@ -209,14 +211,14 @@ func (m *Marathon) reclaimedTroubles() (found []*trouble.Trouble) {
 }
 
 // reclaimedText returns the predicate of a sentence about the app of a reclaimed instance, and the next command.
-func reclaimedText(i *instance) (text, next string) {
+func reclaimedText(i *instance) (text string, next *reason.Step) {
 	a := i.app
 	text = fmt.Sprintf("doesn't use the volume on %s that was given back to it", i.agent.Host)
 	if i.rival() == nil {
-		return text + "; scale it up to start an instance there", fmt.Sprintf("troupe app scale %s %d", a.id(), a.definition().GetInstances()+1)
+		return text + "; scale it up to start an instance there", reason.Do(reason.Scale, a.id(), fmt.Sprint(a.definition().GetInstances()+1))
 	}
 	use := fmt.Sprintf("`troupe volume use %s --host=%s`", orphanName(i.volumes()[0].GetPersistenceId()), i.agent.Host)
-	return fmt.Sprintf("%s. To exchange its volume for that one, %s. With 2 instances, it uses both", text, exchangeAdvice(a.id(), use)), "troupe why " + a.id()
+	return fmt.Sprintf("%s. To exchange its volume for that one, %s. With 2 instances, it uses both", text, exchangeAdvice(a.id(), use)), reason.Do(reason.Explain, a.id())
 }
 
 // reclaimedInstance returns the instance to which a volume was given back, and the volume's status. Both are nil for other volumes, and

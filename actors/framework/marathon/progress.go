@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -89,7 +90,7 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 		failure := m.haltOf(d)
 		return &trouble.Trouble{
 			Kind: "deployment_waits", Severity: trouble.Severity_WARNING, Since: inSeconds(parseMoment(failure.GetTimestamp()).time()),
-			Text: "the deployment of app " + id + " has failed and is halted, because a rollback would lift a restriction", Next: "troupe why " + id,
+			Text: "the deployment of app " + id + " has failed and is halted, because a rollback would lift a restriction", Step: reason.Do(reason.Explain, id),
 		}
 	}
 	request, what := a.canaries, "a canary"
@@ -98,7 +99,7 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 		if other := m.releaseInTheWay(r); other != nil && other.hasResult() && s.Now().Sub(parseMoment(other.record.Run.EndedAt).time()) > usualWait {
 			return &trouble.Trouble{
 				Kind: "deployment_waits", Severity: trouble.Severity_WARNING, Since: inSeconds(parseMoment(r.record.Run.CreatedAt).time()),
-				Text: "the release of app " + id + " is waiting: " + m.waitReason(r), Next: "troupe why " + id,
+				Text: "the release of app " + id + " is waiting: " + m.waitReason(r), Step: reason.Do(reason.Explain, id),
 			}
 		}
 	}
@@ -120,7 +121,7 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 	}
 	return &trouble.Trouble{
 		Kind: "deployment_waits", Severity: severity, Since: inSeconds(since),
-		Text: fmt.Sprintf("the canaries of app %s are ready and not promoted", id), Next: "troupe app promote " + id,
+		Text: fmt.Sprintf("the canaries of app %s are ready and not promoted", id), Step: reason.Do(reason.Promote, id),
 	}
 }
 

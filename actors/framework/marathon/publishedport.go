@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -56,7 +57,7 @@ func (m *Marathon) portTroubles(s *framework.Session) (found []*trouble.Trouble)
 			m.troubles.published.Set(id, momentOf(s.Now()))
 		case s.Now().Sub(since.time()) >= symptomDelay:
 			found = append(found, &trouble.Trouble{
-				Kind: "port_unserved", Severity: trouble.Severity_WARNING, Since: inSeconds(since.time()), Next: "troupe why " + id,
+				Kind: "port_unserved", Severity: trouble.Severity_WARNING, Since: inSeconds(since.time()), Step: reason.Do(reason.Explain, id),
 				Text:     fmt.Sprintf("no load balancer serves the published port %s of app %s", strings.Join(ports, " and "), id),
 				Affected: []string{"app " + id}, AffectedCount: 1,
 			})

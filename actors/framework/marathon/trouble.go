@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
@@ -237,7 +238,7 @@ func (m *Marathon) hostMemoryTrouble(a *app) *trouble.Trouble {
 		return nil
 	}
 	return &trouble.Trouble{
-		Kind: "app_out_of_memory", Severity: trouble.Severity_WARNING, Next: "troupe why " + a.id(), Reason: last.GetHost(),
+		Kind: "app_out_of_memory", Severity: trouble.Severity_WARNING, Step: reason.Do(reason.Explain, a.id()), Reason: last.GetHost(),
 		Text: fmt.Sprintf("app %s was killed, because %s ran out of memory; set mem_limit for the largest services there", a.id(), m.hostName(last.GetHost())),
 	}
 }
@@ -250,7 +251,7 @@ func (f *failures) trouble(s *framework.Session, a *app, hostName func(string) s
 	}
 	end := termination.Stored(last.Termination, last.GetMessage())
 	one := &trouble.Trouble{
-		Kind: "app_failing", Severity: trouble.Severity_CRITICAL, Since: inSeconds(f.first), Next: "troupe why " + a.id(),
+		Kind: "app_failing", Severity: trouble.Severity_CRITICAL, Since: inSeconds(f.first), Step: reason.Do(reason.Explain, a.id()),
 		Text: fmt.Sprintf("app %s fails repeatedly, last on %s", a.id(), hostName(last.GetHost())), Reason: end.GetCause(),
 	}
 	one.Quote(cmp.Or(last.GetMessage(), last.GetState()), end.Summary(last.GetMessage()))
@@ -275,11 +276,11 @@ func (m *Marathon) deploymentTrouble(s *framework.Session, d *deployment, a *app
 		return stuck
 	}
 	waits := &trouble.Trouble{
-		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(d.begun()), Next: "troupe app show " + id,
+		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(d.begun()), Step: reason.Do(reason.ShowApp, id),
 		Text: "app " + id + " has " + a.readyText(), Reason: reasonUnready,
 	}
 	if a.explainUnready(waits); a.failsCheck() {
-		waits.Severity, waits.Next = m.severityOf(s, a), "troupe why "+id
+		waits.Severity, waits.Step = m.severityOf(s, a), reason.Do(reason.Explain, id)
 	}
 	return waits
 }
@@ -290,7 +291,7 @@ func (m *Marathon) waitTrouble(d *demand) *trouble.Trouble {
 		return d.app.uncoveredTrouble()
 	}
 	id := d.appID()
-	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(d.since), Next: "troupe why " + id}
+	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(d.since), Step: reason.Do(reason.Explain, id)}
 	if problem, lacks := m.volumeProblem(d); problem != "" {
 		one.Text, one.Lacks, one.Reason = "app "+id+" is waiting: "+problem, lacks, problem
 		if g := m.unusableVolume(d); g != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -117,7 +118,8 @@ func (m *Marathon) unusedVolumeTrouble(g *pb.VolumeRecord) *trouble.Trouble {
 	default:
 		return nil
 	}
-	one.Text, one.Next, one.Affected = "app "+a.id()+": "+one.Text, "troupe why "+a.id(), []string{"app " + a.id(), "volume " + g.Name}
+	one.Text, one.Affected = "app "+a.id()+": "+one.Text, []string{"app " + a.id(), "volume " + g.Name}
+	one.Step = reason.Do(reason.Explain, a.id())
 	return one
 }
 

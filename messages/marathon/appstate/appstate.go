@@ -35,6 +35,7 @@ const (
 	NotRestarted  = "not_restarted"
 	PortUnserved  = "port_unserved"
 	Release       = "release"
+	RolledBack    = "rolled_back"
 	RolloutFailed = "rollout_failed"
 	Starting      = "starting"
 	Unreachable   = "unreachable"

@@ -91,11 +91,14 @@ func Named(name string) Kind {
 // Of returns the kind of a problem.
 func Of(one *trouble.Trouble) Kind { return Named(one.Kind) }
 
-// Complete gives problems the severity of their kind, and a summary. Observers call it before they report them.
+// Complete gives problems the severity of their kind, a summary, and the command of their step. Observers call it before they report them.
 func Complete(found []*trouble.Trouble) []*trouble.Trouble {
 	for _, one := range found {
 		k := Of(one)
 		one.Severity, one.Summary = min(max(one.Severity, k.Least), k.Most), cmp.Or(one.Summary, one.Text)
+		if one.Next = cmp.Or(one.Next, one.Step.Command()); one.Next != one.Step.Command() {
+			one.Step = nil // A page must offer the same step as a terminal.
+		}
 	}
 	return found
 }

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -71,5 +72,15 @@ func TestComplete(t *testing.T) {
 		if !proto.Equal(got[n], want) {
 			t.Errorf("got %v, want %v", got[n], want)
 		}
+	}
+}
+
+// A step gives a problem its command. A step that differs from the command is dropped.
+func TestCompleteDerivesCommand(t *testing.T) {
+	derived := &trouble.Trouble{Step: reason.Do(reason.Explain, "-my job")}
+	other := &trouble.Trouble{Next: "ssh host1 df", Step: reason.Do(reason.ListAgents)}
+	Complete([]*trouble.Trouble{derived, other})
+	if derived.Next != "troupe why -- '-my job'" || derived.Step == nil || other.Next != "ssh host1 df" || other.Step != nil {
+		t.Errorf("got %v and %v", derived, other)
 	}
 }

@@ -1,31 +1,34 @@
 package confine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/messages/egress"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // Audit collects the current rules that a stored definition breaks, so that operators learn of them right after an
 // upgrade. It accepts the same functions that check new definitions:
 //
-//	audit := confine.Audit{Object: "app /shop/web", Next: "troupe app show /shop/web"}
+//	audit := confine.Audit{Object: "app /shop/web", Step: reason.Do(reason.ShowApp, "/shop/web")}
 //	confine.Fields(definition, audit.Report(confine.RefusesChanges))
 //	troubles := audit.Troubles
 //
 // A limit that applies only to new definitions, such as their size, doesn't belong in an audit.
 type Audit struct {
-	// Object names the definition, and Next is the command that shows it.
-	Object, Next string
+	// Object names the definition, and Step shows it. Without a step, the user has to export it.
+	Object string
+	Step   *reason.Step
 	// Troubles contains one entry for each effect.
 	Troubles []*trouble.Trouble
 }
 
-// ExportCommand shows the definitions that have no command of their own.
-const ExportCommand = "troupe export --dir=definitions"
+// next returns the command that shows the definition.
+func (a *Audit) next() string { return cmp.Or(a.Step.Command(), "troupe export --dir=definitions") }
 
 // Effect is what a broken rule means for a stored definition.
 type Effect struct {
@@ -54,7 +57,8 @@ func (a *Audit) Report(effect Effect) func(path string, err error) {
 		switch at := slices.IndexFunc(a.Troubles, func(t *trouble.Trouble) bool { return strings.HasPrefix(t.Text, begin) }); {
 		case at < 0:
 			a.Troubles = append(a.Troubles, &trouble.Trouble{
-				Kind: trouble.KindDefinitionOutdated, Severity: effect.severity, Text: begin + problem, Reason: problem, Next: a.Next, Affected: []string{a.Object}, AffectedCount: 1,
+				Kind: trouble.KindDefinitionOutdated, Severity: effect.severity, Text: begin + problem, Reason: problem,
+				Next: a.next(), Step: a.Step, Affected: []string{a.Object}, AffectedCount: 1,
 			})
 		case len(a.Troubles[at].Text) < maxText:
 			a.Troubles[at].Text += ". " + problem

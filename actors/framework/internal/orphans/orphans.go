@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -49,7 +49,7 @@ func (t *Tasks) Troubles(s *framework.Session, isKnown func(id string) bool) (fo
 			found = append(found, &trouble.Trouble{
 				Kind: "task_unknown", Severity: trouble.Severity_WARNING, Since: float64(o.since.UnixMicro()) / 1e6,
 				Text:     "task " + id + " belongs to no app or job, and still runs although it was killed",
-				Affected: []string{"task " + id}, AffectedCount: 1, Next: text.ShellLine("troupe", "why", id),
+				Affected: []string{"task " + id}, AffectedCount: 1, Step: reason.Do(reason.Explain, id),
 			})
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -145,12 +145,12 @@ func (p Project) Trouble(c Cluster) *trouble.Trouble {
 	if held != nil {
 		description += "; held back: " + strings.Join(held, ", ")
 	}
-	next := "versions"
+	next := reason.ListRevisions
 	if description += ". Apply a corrected file"; p.newest(isCommitted) != nil {
-		description, next = description+", or roll back", "rollback"
+		description, next = description+", or roll back", reason.RollBackGroup
 	}
 	return &trouble.Trouble{
 		Kind: "revision_incomplete", Group: p.Group, Text: description, Affected: []string{"project " + p.Group}, AffectedCount: 1,
-		Next: text.ShellLine("troupe", "app", next, "--group", p.Group),
+		Step: reason.Do(next, p.Group),
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/internal/lookup"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -44,7 +45,8 @@ func tokenTroubles(grantee *local.Grantee, now time.Time) (found []*trouble.Trou
 	for _, grant := range grantee.Grants {
 		found = append(found, &trouble.Trouble{
 			Kind: "token_expiring", Since: float64(max(since.Unix(), token.Created)),
-			Key: "token " + name + " " + grant.Group + ": ", Group: grant.Group, Affected: []string{"token " + name}, AffectedCount: 1, Next: "troupe token list",
+			Key: "token " + name + " " + grant.Group + ": ", Group: grant.Group, Affected: []string{"token " + name}, AffectedCount: 1,
+			Step: reason.Do(reason.ListTokens),
 			Text: fmt.Sprintf("the token %s for %s %s; give its clients a new token, then run `troupe token revoke %[1]s`", name, grant.Group, state),
 		})
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/troupe-project/troupe/cluster/internal/lookup"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -36,7 +36,7 @@ func (s *Server) Missing(ctx context.Context) (found []*trouble.Trouble, err err
 		found = append(found, &trouble.Trouble{
 			Kind: "secret_missing", Reason: demand.Secret, Group: demand.Group, Affected: []string{user}, AffectedCount: 1,
 			Text: user + " uses the secret " + demand.Secret + ", which no longer exists, so its next task can't start",
-			Next: text.ShellLine("troupe", "secret", "set", demand.Secret),
+			Step: reason.Do(reason.SetSecret, demand.Secret),
 		})
 	}
 	return found, nil

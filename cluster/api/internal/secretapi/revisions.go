@@ -11,9 +11,9 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/secrets"
-	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -49,14 +49,14 @@ func (s *Server) CommitRevisions(ctx context.Context) {
 func (s *Server) withheld(ctx context.Context) (found []*trouble.Trouble, err error) {
 	refusals, err := s.Store.Withheld(ctx)
 	for _, name := range slices.Sorted(maps.Keys(refusals)) {
-		reason := refusals[name].Error()
+		why := refusals[name].Error()
 		if refusal, is := errors.AsType[*web.Refusal](refusals[name]); is {
-			reason = refusal.Text
+			why = refusal.Text
 		}
 		found = append(found, &trouble.Trouble{
 			Kind: "revision_incomplete", Group: secrets.Owner(name), Affected: []string{"secret " + name}, AffectedCount: 1,
-			Text: fmt.Sprintf("the new value of secret %s is held back, and only the apps of its revision get it: %s", name, reason),
-			Next: text.ShellLine("troupe", "secret", "set", name),
+			Text: fmt.Sprintf("the new value of secret %s is held back, and only the apps of its revision get it: %s", name, why),
+			Step: reason.Do(reason.SetSecret, name),
 		})
 	}
 	return found, err

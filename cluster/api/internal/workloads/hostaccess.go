@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -48,7 +49,7 @@ func (x *Index) ExposedHosts(ctx context.Context, grantees []*local.Grantee) (fo
 			}
 			reported[w.Name] = true
 			found = append(found, &trouble.Trouble{
-				Kind: "host_exposed", Affected: []string{w.Name}, AffectedCount: 1, Next: "troupe access list " + input.Group(),
+				Kind: "host_exposed", Affected: []string{w.Name}, AffectedCount: 1, Step: reason.Do(reason.ListGrants, input.Group()),
 				Text: fmt.Sprintf("%s %s, and the deployers of %s may have written its %s, so they may gain access to the host; "+
 					"confine it, or let it use nothing of that group", w.Name, w.Access, input.Group(), input),
 			})

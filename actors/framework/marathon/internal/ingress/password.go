@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -78,7 +79,7 @@ func (g *Ingress) passwordProblems(now time.Time) (found []*pb.ProblemRecord) {
 		if problem := g.passwordProblem(now, id); problem.GetCause() == unusablePasswords {
 			found = append(found, &pb.ProblemRecord{AppId: id, Trouble: &trouble.Trouble{
 				Kind: unusablePasswords, Severity: trouble.Severity_CRITICAL, Text: "app " + id + ": " + problem.Text,
-				Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1,
+				Step: reason.Do(reason.Explain, id), Affected: []string{"app " + id}, AffectedCount: 1,
 			}})
 		}
 	}

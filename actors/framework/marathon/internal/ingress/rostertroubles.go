@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -56,7 +57,7 @@ func (g *Ingress) UnreachableTroubles(now time.Time, isWanted func(id string) bo
 		if len(r.specs) > 0 && path.Dir(id) != "/" && isWanted(id) {
 			found = append(found, &trouble.Trouble{
 				Kind: "domain_unreachable", Text: "clients can't reach the domains of app " + id + ", because no load balancer is reachable",
-				Affected: []string{"app " + id}, AffectedCount: 1, Next: "troupe why " + id,
+				Affected: []string{"app " + id}, AffectedCount: 1, Step: reason.Do(reason.Explain, id),
 			})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -295,7 +296,8 @@ func (l *Ledger) Note(g *Entry) string {
 func (l *Ledger) Troubles(isReplicated func(name string) bool) (found []*trouble.Trouble) {
 	add := func(name, text string) {
 		found = append(found, &trouble.Trouble{
-			Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: text, Next: "troupe volume list", Affected: []string{"volume " + name}, AffectedCount: 1,
+			Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: text,
+			Step: reason.Do(reason.ListVolumes), Affected: []string{"volume " + name}, AffectedCount: 1,
 		})
 	}
 	var former ordered.Map[string, []*Entry] // by host
@@ -329,7 +331,7 @@ func (l *Ledger) Troubles(isReplicated func(name string) bool) (found []*trouble
 // formerCopies reports the volumes of replaced members on a host. The text has no names, because they can belong to different groups.
 func (l *Ledger) formerCopies(host string, copies []*Entry) *trouble.Trouble {
 	one := &trouble.Trouble{
-		Kind: "volume_former", Severity: trouble.Severity_NOTICE, Next: "troupe volume list", Reason: host, AffectedCount: uint32(len(copies)),
+		Kind: "volume_former", Severity: trouble.Severity_NOTICE, Step: reason.Do(reason.ListVolumes), Reason: host, AffectedCount: uint32(len(copies)),
 		Text: host + " has the former volumes of members that were replaced; when their databases have all data, delete them with `troupe volume delete`",
 	}
 	for _, g := range copies {

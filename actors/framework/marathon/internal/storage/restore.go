@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -208,7 +209,7 @@ func (v View) restoreTrouble(now time.Time, g *pb.VolumeRecord) *trouble.Trouble
 		return nil
 	}
 	return &trouble.Trouble{
-		Kind: "volume_restoring", Severity: trouble.Severity_NOTICE, Since: float64(began.Unix()), Next: "troupe volume list",
+		Kind: "volume_restoring", Severity: trouble.Severity_NOTICE, Since: float64(began.Unix()), Step: reason.Do(reason.ListVolumes),
 		Affected: []string{"volume " + g.Name}, AffectedCount: 1,
 		Text: fmt.Sprintf("a restore of volume %s hasn't finished; if it was interrupted, repeat it%s", g.Name,
 			values.IfText(v.ledger.Current(g.Name).GetUsed(), ", or abandon it with `troupe volume delete "+v.ledger.ID(g)+"`")),

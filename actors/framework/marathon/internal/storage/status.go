@@ -14,6 +14,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -138,7 +139,7 @@ func (v View) Troubles(now time.Time, ofApps, reclaimed []*trouble.Trouble, unus
 		if users == nil {
 			users = v.Apps.Users()
 		}
-		one := &trouble.Trouble{Kind: "volume_unavailable", Severity: trouble.Severity_WARNING, Text: v.problemOf(g), Next: "troupe volume list"}
+		one := &trouble.Trouble{Kind: "volume_unavailable", Severity: trouble.Severity_WARNING, Text: v.problemOf(g), Step: reason.Do(reason.ListVolumes)}
 		one.Volume, one.Affected = g.Name, []string{"volume " + g.Name}
 		if g.Host != "" {
 			one.Hosts = []string{g.Host}

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -301,7 +302,7 @@ func (v View) copyTroubles() (found []*trouble.Trouble) {
 			}
 			if other := writers.add(programOnVolume{"", appdata.Command(a.current()).Program(), mount.Name, mount.Path}, a.id(), mount.Shared); other != "" {
 				found = append(found, &trouble.Trouble{
-					Kind: "volume_writers", Severity: trouble.Severity_NOTICE, Next: "troupe volume list",
+					Kind: "volume_writers", Severity: trouble.Severity_NOTICE, Step: reason.Do(reason.ListVolumes),
 					Affected: []string{"volume " + mount.Name, "app " + other, "app " + a.id()}, AffectedCount: 3,
 					Text: fmt.Sprintf("apps %s and %s run the same program on the volume %s; if it is a database, stop one of them, and check its data",
 						other, a.id(), mount.Name),
