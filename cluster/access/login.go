@@ -28,8 +28,9 @@ const (
 
 // Each key is only used for one purpose, so that no token can be used in the place of another.
 const (
-	loginKey   = "troupe login"
-	serviceKey = "troupe service"
+	loginKey    = "troupe login"
+	serviceKey  = "troupe service"
+	handoverKey = "troupe handover"
 )
 
 // Logins creates and verifies the tokens of users who have logged in. The key of a token is derived from the secret of
@@ -44,7 +45,7 @@ type Logins struct {
 	Grants *Grants
 
 	codes   expiring.Map[[sha256.Size]byte, loginCode] // by their digests
-	revoked expiring.Map[string, struct{}]             // IDs of tokens whose user has logged out
+	revoked expiring.Map[string, struct{}]             // IDs of tokens whose user has logged out, and of used handovers
 }
 
 // NewLogins returns nil if there is nothing to derive keys from.
@@ -82,9 +83,13 @@ func (l *Logins) key(who Principal) ([]byte, error) {
 
 type loginClaims struct {
 	Groups []string `json:"groups,omitempty"`
+	// Until is the end of a handover, in seconds since 1970.
+	Until int64 `json:"until,omitempty"`
 	jwt.RegisteredClaims
 	token []byte // the digest of the token whose key has verified the claims
 }
+
+func (c *loginClaims) signer() Principal { return Principal{Name: c.Subject, token: c.token} }
 
 // Issue returns a token for a principal.
 func (l *Logins) Issue(who Principal) (token string, expires time.Time, err error) {
@@ -130,11 +135,11 @@ func (l *Logins) Verify(token string) (Principal, error) {
 	if l == nil || token == "" {
 		return Principal{}, errNoProof
 	}
-	claims, err := l.parse(token)
+	claims, err := l.parse(token, l.key)
 	if err != nil {
 		return Principal{}, tokenError(err)
 	}
-	if _, revoked := l.revoked.Get(claims.ID); revoked {
+	if l.isRevoked(claims.ID) {
 		return Principal{}, jwt.ErrTokenExpired
 	}
 	who := Principal{Name: claims.Subject, Groups: claims.Groups, Expires: claims.ExpiresAt.Time, ReadOnly: l.credentials.isReader(claims.Subject)}
@@ -146,7 +151,7 @@ func (l *Logins) Verify(token string) (Principal, error) {
 	return who, nil
 }
 
-func (l *Logins) parse(token string) (*loginClaims, error) {
+func (l *Logins) parse(token string, key func(Principal) ([]byte, error)) (*loginClaims, error) {
 	claims := &loginClaims{}
 	_, err := jwt.ParseWithClaims(token, claims, func(*jwt.Token) (any, error) {
 		if claims.Subject == "" {
@@ -155,9 +160,14 @@ func (l *Logins) parse(token string) (*loginClaims, error) {
 		if IsToken(claims.Subject) {
 			claims.token = l.Grants.digestOf(claims.Subject)
 		}
-		return l.key(Principal{Name: claims.Subject, token: claims.token})
+		return key(claims.signer())
 	}, jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithExpirationRequired())
 	return claims, err
+}
+
+func (l *Logins) isRevoked(id string) bool {
+	_, revoked := l.revoked.Get(id)
+	return revoked
 }
 
 // Revoke ends a login on this daemon.
@@ -165,7 +175,7 @@ func (l *Logins) Revoke(token string) {
 	if l == nil {
 		return
 	}
-	if claims, err := l.parse(token); err == nil {
+	if claims, err := l.parse(token, l.key); err == nil {
 		l.revoked.Put(claims.ID, struct{}{}, claims.ExpiresAt.Time)
 	}
 }

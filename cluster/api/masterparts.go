@@ -76,7 +76,7 @@ func (m *Master) connectParts() {
 	}
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
 	m.programs = &actorapi.Server{View: m.view, Messenger: c.Messenger, Actor: c.Actor}
-	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}
+	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Masters: m.addresses, Log: c.Log}
 }
 
 // ServiceKind returns the kind of the service with a name, which may not have subscribed yet.

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -224,6 +226,24 @@ func (m *Master) nameMasters(w http.ResponseWriter) {
 	if members := m.config.Members(); len(members) > 0 {
 		w.Header().Set(calls.MastersHeader, strings.Join(members, ","))
 	}
+}
+
+// addresses returns the host:port of all masters, as far as they are known. Each of them may be listed under two names, because
+// redirects lead to the leader's host name.
+func (m *Master) addresses(ctx context.Context) []string {
+	addresses := []string{}
+	if leader := m.view.Self().GetLeader(); leader != nil {
+		addresses = append(addresses, net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort()))))
+	}
+	if m.config.Members != nil {
+		addresses = append(addresses, m.config.Members()...)
+	} else if m.config.Masters != nil {
+		shown, _ := m.config.Masters(ctx) // Without ZooKeeper, no other master can be elected.
+		for _, member := range shown.GetMembers() {
+			addresses = append(addresses, member.Address)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(addresses)))
 }
 
 // OtherLeader returns the host:port of the leading master, or "" if there is none or this master leads.

@@ -5,6 +5,8 @@ type Page = {
   read?: (changed: () => void) => Promise<any>,
   /** The page can be shown before the state has been read. */
   early?: boolean,
+  /** The page can be shown before its first read has returned, because it keeps nothing from earlier visits. */
+  gradual?: boolean,
   /** Is called at the end. */
   leave?: () => void,
   show: (changed: () => void) => any,

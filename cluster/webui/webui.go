@@ -24,8 +24,8 @@ import (
 //go:embed static
 var embedded embed.FS
 
-// policy allows browsers to load only files from this server.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+// policy allows browsers to load only files from this server, and to ask other masters whether they lead.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' *:*/session/leader; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // Handler serves a master's page at / and its files at /ui/.

@@ -126,7 +126,7 @@ func TestMarathon(t *testing.T) {
 	}
 }
 
-// TestFilesAreSmall checks that all pages together are smaller than 410 KB, without the libraries, which are
+// TestFilesAreSmall checks that all pages together are smaller than 415 KB, without the libraries, which are
 // loaded only for terminals and charts.
 func TestFilesAreSmall(t *testing.T) {
 	sum := int64(0)
@@ -143,7 +143,7 @@ func TestFilesAreSmall(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || sum == 0 || sum > 410_000 {
+	if err != nil || sum == 0 || sum > 415_000 {
 		t.Errorf("%d bytes, %v", sum, err)
 	}
 }

@@ -220,7 +220,7 @@ func TestBatchWebUI(t *testing.T) {
 	sh(`troupe batch submit --name='<b>sweep' --array=0-2 --cpus=0.1 --wait -- sh -c 'echo "<i>bad" >&2; test $TROUPE_BATCH_INDEX != 1' 2> /dev/null
 		troupe batch submit --group=/lab/vision --array=1-5%2 --cpus=0.1 sleep 1000`, "1\n2")
 	b.must("Page.navigate", map[string]any{"url": "http://" + master + "/#/tasks"}, nil)
-	b.awaitText("Failed in the last hour", "batch-1\t1\t")
+	b.awaitText("Failed in the last hour", "batch-1_1\t1\t")
 	b.clickOn("nav a", "Overview")
 	b.click("Open batch job 1")
 	b.awaitText("Batch job 1", `sh -c 'echo "<i>bad" >&2; test`)

@@ -155,7 +155,7 @@ func publicClient(id, address string) map[string]any {
 	return map[string]any{
 		"client_id": id, "confidential": false, "enabled": true, "scope": []string{},
 		"authorization_type": []string{"code", "device_authorization"},
-		"redirect_uri":       []string{"http://" + address + "/callback", "http://" + address + "/session/callback"},
+		"redirect_uri":       []string{"http://" + address + "/callback", "http://" + address + "/session/callback", "https://" + address + "/session/callback"},
 	}
 }
 

@@ -38,11 +38,9 @@ func startSSHD(t *testing.T, options ...string) (port, keys, knownHosts string) 
 	return port, keys, writeTemporary(t, fmt.Appendf(nil, "[127.0.0.1]:%s %s", port, public))
 }
 
-// A context with SSH uses the first host that admits the user. Requests still need their credential, also those of a browser.
-func TestContextThroughSSH(t *testing.T) {
-	t.Parallel()
-	master, ca, _ := startImageRegistry(t)
-	programs := t.TempDir()
+// startSSHHost returns the environment of commands that reach a server as the hosts "right" and "wrong", and the folder of its programs.
+func startSSHHost(t *testing.T) (env []string, programs string) {
+	programs = t.TempDir()
 	hosttest.LetOthersIn(t, programs)
 	port, keys, knownHosts := startSSHD(t, "-oSetEnv=PATH="+programs)
 	ssh, err := exec.LookPath("ssh")
@@ -55,8 +53,33 @@ func TestContextThroughSSH(t *testing.T) {
 	if err := os.WriteFile(programs+"/ssh", fmt.Appendf(nil, "#!/bin/sh\nexec %s -F %s \"$@\"\n", ssh, config), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	home := t.TempDir()
-	env := []string{"XDG_CONFIG_HOME=" + home, "PATH=" + programs + ":" + os.Getenv("PATH"), "DISPLAY=", "WAYLAND_DISPLAY="}
+	env = []string{"XDG_CONFIG_HOME=" + programs + "/config", "PATH=" + programs + ":" + os.Getenv("PATH"), "DISPLAY=", "WAYLAND_DISPLAY="}
+	return env, programs
+}
+
+func installTroupe(t *testing.T, programs string) {
+	program, err := os.ReadFile(binary) // The user shop can't enter its folder.
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(programs+"/troupe", program, 0o755); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// serveUIThroughSSH returns the address that `troupe ui` prints.
+func serveUIThroughSSH(t *testing.T, env []string, flags ...string) string {
+	output := background(t, env, append([]string{"ui"}, flags...)...)
+	eventually(t, "troupe ui serves", func() error { return errorUnless(strings.Contains(output.String(), "Ctrl-C"), output) })
+	_, link, _ := strings.Cut(output.String(), "http://")
+	return "http://" + strings.Fields(link)[0]
+}
+
+// A context with SSH uses the first host that admits the user. Requests still need their credential, also those of a browser.
+func TestContextThroughSSH(t *testing.T) {
+	t.Parallel()
+	master, ca, _ := startImageRegistry(t)
+	env, programs := startSSHHost(t)
 	expect := func(status int, text string, args ...string) {
 		t.Helper()
 		if got := troupe(t, env, args...); got.status != status || !strings.Contains(got.stdout+got.stderr, text) {
@@ -68,31 +91,17 @@ func TestContextThroughSSH(t *testing.T) {
 	expect(4, "wrong: shop@127.0.0.1: Permission denied (publickey", "access", "whoami")
 	expect(4, "right: the host needs Troupe 0.4.0 or later", "access", "whoami")
 
-	program, err := os.ReadFile(binary) // The user shop can't enter its folder.
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(programs+"/troupe", program, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	installTroupe(t, programs)
 	expect(5, "401", "agents", "--context=prod")
 	expect(0, "", append(settings, "--credential="+writeTemporary(t, []byte("ops secret\n")))...)
 	expect(0, "ops", "access", "whoami")
-	if file, _ := os.ReadFile(filepath.Join(home, "troupe", "config.yaml")); !bytes.Contains(file, []byte("\nssh:\n  prod: wrong,right\n")) {
+	if file, _ := os.ReadFile(filepath.Join(programs, "config", "troupe", "config.yaml")); !bytes.Contains(file, []byte("\nssh:\n  prod: wrong,right\n")) {
 		t.Errorf("version 0.2.0 can't read an unknown setting in a context:\n%s", file)
 	}
 
-	output := background(t, env, "ui")
-	eventually(t, "troupe ui serves", func() error {
-		if !strings.Contains(output.String(), "Ctrl-C") {
-			return fmt.Errorf("%s", output)
-		}
-		return nil
-	})
-	_, link, _ := strings.Cut(output.String(), "http://")
-	address, code, _ := strings.Cut(strings.Fields(link)[0], "/ui/login.html#code=")
+	address, code, _ := strings.Cut(serveUIThroughSSH(t, env), "/ui/login.html#code=")
 	browser := newUIClient(t, master)
-	browser.home = "http://" + address
+	browser.home = address
 	browser.expect(http.StatusUnauthorized, "", "GET", "/state", "")
 	_, _, header := browser.ask("POST", "/session", `{"code":"`+code+`"}`)
 	if cookie := header.Get("Set-Cookie"); !strings.HasPrefix(cookie, "troupe-session-") || strings.Contains(cookie, "Secure") {

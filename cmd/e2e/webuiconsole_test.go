@@ -99,17 +99,17 @@ func TestWebUIOnBadDay(t *testing.T) {
 	b.choose("Log level", "2")
 	expect(lines, "ERROR second")
 	b.choose("Log level", "")
-	b.eval(`Date.now = () => Number([...document.querySelectorAll('pre > *')].find((line) => line.textContent.includes('third')).dataset.time) + 300_000; 0`)
+	b.await("the page follows the output again", `document.querySelector('pre').dataset.key === 'tail'`)
+	b.eval(`Date.now = ((time) => () => time)(Number([...document.querySelectorAll('pre > *')].find((line) => line.textContent.includes('third')).dataset.time) + 300_000); 0`)
 	b.choose("Time", "5")
 	expect(lines, "third")
 
 	// The agents search all tasks of a group, also finished ones.
 	open("#/group/%2Fshop", "Group /shop")
-	b.click("Search logs")
+	b.click("Logs")
 	b.awaitText("no SMTP host", "third")
 	check("log-search")
-	b.setValue("[name=grep]", "first|third", "input")
-	b.press("Search")
+	b.setValue("[name=words]", "FIRST|third", "input")
 	b.awaitText("2 matching lines in ")
 	expect(lines, "first,third")
 
@@ -150,22 +150,4 @@ func TestWebUIOnBadDay(t *testing.T) {
 	if !strings.Contains(b.axeFindings(), "button-name") {
 		t.Error("axe doesn't report a button without a name")
 	}
-}
-
-// When its master has failed, a page links to the same view on the others.
-func TestWebUIAfterFailover(t *testing.T) {
-	hosttest.Slow(t, "webui")
-	t.Parallel()
-	b := openBrowser(t)
-	e := electThemselves(t, 3, 0)
-	former := e.leader()
-	b.must("Page.navigate", map[string]any{"url": "http://" + former.address + "/#/masters"}, nil)
-	b.awaitText("All masters 3", "Live")
-	former.kill(syscall.SIGKILL)
-	leader := e.leader()
-	b.awaitText("The master is not responding.", "Open this page on")
-	b.fits("broken-master", os.Getenv("PICTURES"))
-	b.accessible("a page without its master")
-	b.clickOn("#connection a", leader.address)
-	b.awaitText("All masters 3", "missing", "Live")
 }

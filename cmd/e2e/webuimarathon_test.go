@@ -103,7 +103,7 @@ func TestMarathonWebUI(t *testing.T) {
 }
 
 // The page of an app shows the last errors of a failed instance, and what the instances used in the last hour. Its logs
-// can be limited to recent lines.
+// can be filtered.
 func TestAppUsageAndRecentLogs(t *testing.T) {
 	hosttest.Slow(t, "webui")
 	t.Parallel()
@@ -113,7 +113,7 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	marathon := start(t, "marathon", "--master="+master.address, "--work_dir="+filepath.Join(dir, "marathon"), "--mesos_authentication_principal=marathon")
 	failed, more := filepath.Join(t.TempDir(), "failed"), filepath.Join(t.TempDir(), "more")
 	marathon.request("POST", "/v2/apps", `{"id": "/web", "cpus": 0.1, "mem": 32, "backoffSeconds": 0,
-		"cmd": "[ -e `+failed+` ] || { touch `+failed+`; exit 1; }; date -u -d '3 hours ago' '+%FT%TZ the start'; date -u '+%FT%TZ the end'; until [ -e `+more+` ]; do sleep 0.05; done; echo and more; exec sleep 1000"}`, 201, nil)
+		"cmd": "[ -e `+failed+` ] || { touch `+failed+`; exit 1; }; echo the start; echo the end; until [ -e `+more+` ]; do sleep 0.05; done; echo and more; exec sleep 1000"}`, 201, nil)
 	eventually(t, "the second instance is running", func() error {
 		task := settled(t, marathon, "/web", 1).Tasks[0].ID
 		return errorUnless(strings.HasSuffix(task, ".2"), "got", task)
@@ -146,11 +146,11 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	b.awaitText("No output from this task.")
 	b.click("Show all tasks")
 	b.awaitText("the start", "the end")
-	b.choose("Time", "60")
+	b.setValue("[name=words]", "END", "input")
+	b.awaitText("1 matching line", "the end")
 	b.awaitGone("the start")
-	b.awaitText("the end")
-	b.choose("Time", "")
-	b.awaitText("the start", "the end")
+	b.setValue("[name=words]", "", "input")
+	b.awaitText("the start", "the end", "New lines appear automatically.")
 
 	// After a lost connection, the output continues without repeated lines.
 	b.eval("globalThis.connected = fetch; fetch = () => Promise.reject(new TypeError('offline')); 0")

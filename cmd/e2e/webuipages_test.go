@@ -73,4 +73,14 @@ func TestWebUIAlertsAndImages(t *testing.T) {
 	b.awaitText("Pushed images 1", "live")
 	b.click("/shop/web")
 	b.awaitText("App /shop/web")
+
+	// A deleted app has no rollback that would need its image.
+	b.press("Delete…")
+	b.press("Delete")
+	b.awaitText("No apps yet")
+	b.clickOn("nav a", "Images")
+	b.awaitText("live", "unused")
+	b.pressIn("live", "Delete…")
+	b.press("Delete")
+	b.awaitText("No images")
 }

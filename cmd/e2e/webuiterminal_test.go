@@ -48,6 +48,9 @@ func TestWebUITerminal(t *testing.T) {
 	b.must("Input.insertText", map[string]any{"text": "echo $((6*7))0 $TERM $(stty size | wc -w)"}, nil)
 	b.key("Enter", 13)
 	b.awaitText("420 xterm-256color 2")
+	b.must("Input.insertText", map[string]any{"text": "echo grün$((6*7))"}, nil)
+	b.key("Enter", 13)
+	b.awaitText("grün42")
 	b.eval("fetch('../session', {method: 'DELETE'}); 0")
 	b.awaitText("Your login has ended.")
 }

@@ -2,6 +2,7 @@
 package batch
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"path"
@@ -60,6 +61,33 @@ func (s *Status) AllItems() iter.Seq[*Item] {
 			}
 		}
 	}
+}
+
+// Unfold prepares a status with items for clients that can't call AllItems and File. It adds the first items that the queue doesn't
+// store, up to a limit, and the output files of each item's first task.
+func (s *Status) Unfold(limit int) {
+	var items []*Item
+	stored := s.Items
+	for item := range s.AllItems() {
+		if len(stored) > 0 && item == stored[0] {
+			stored = stored[1:]
+		} else if limit--; limit < 0 {
+			break
+		}
+		items = append(items, item)
+	}
+	s.Items = append(items, stored...)
+	s.OutputFiles, s.ErrorFiles = s.files(s.Job.Output), s.files(cmp.Or(s.Job.Error, s.Job.Output))
+}
+
+func (s *Status) files(pattern string) map[uint32]string {
+	files := map[uint32]string{}
+	for _, item := range s.Items {
+		if pattern != "" && item.Attempts > 0 {
+			files[item.Index] = s.File(pattern, item, 0)
+		}
+	}
+	return files
 }
 
 // Placeholders returns the values for Expand in a task of an item.

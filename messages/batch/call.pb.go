@@ -357,7 +357,10 @@ type Status struct {
 	// See Submission.first_number.
 	FirstNumber uint32 `protobuf:"varint,16,opt,name=first_number,json=firstNumber" json:"first_number,omitempty"`
 	// The reason above with its code and its next steps, and the first failure. Only together with the items.
-	Reasons       []*reason.Reason `protobuf:"bytes,17,rep,name=reasons" json:"reasons,omitempty"`
+	Reasons []*reason.Reason `protobuf:"bytes,17,rep,name=reasons" json:"reasons,omitempty"`
+	// Where the items that have started write Job.output and Job.error, by index. Only the method Unfold sets them.
+	OutputFiles   map[uint32]string `protobuf:"bytes,18,rep,name=output_files,json=outputFiles" json:"output_files,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	ErrorFiles    map[uint32]string `protobuf:"bytes,19,rep,name=error_files,json=errorFiles" json:"error_files,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,6 +510,20 @@ func (x *Status) GetFirstNumber() uint32 {
 func (x *Status) GetReasons() []*reason.Reason {
 	if x != nil {
 		return x.Reasons
+	}
+	return nil
+}
+
+func (x *Status) GetOutputFiles() map[uint32]string {
+	if x != nil {
+		return x.OutputFiles
+	}
+	return nil
+}
+
+func (x *Status) GetErrorFiles() map[uint32]string {
+	if x != nil {
+		return x.ErrorFiles
 	}
 	return nil
 }
@@ -812,7 +829,7 @@ type Capacity_Agent struct {
 
 func (x *Capacity_Agent) Reset() {
 	*x = Capacity_Agent{}
-	mi := &file_batch_call_proto_msgTypes[12]
+	mi := &file_batch_call_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +841,7 @@ func (x *Capacity_Agent) String() string {
 func (*Capacity_Agent) ProtoMessage() {}
 
 func (x *Capacity_Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_batch_call_proto_msgTypes[12]
+	mi := &file_batch_call_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +941,7 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x1d\n" +
 	"\n" +
-	"with_items\x18\x03 \x01(\bR\twithItems\"\xb3\x04\n" +
+	"with_items\x18\x03 \x01(\bR\twithItems\"\xc3\x06\n" +
 	"\x06Status\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12#\n" +
 	"\x03job\x18\x02 \x01(\v2\x11.troupe.batch.JobR\x03job\x12\x1c\n" +
@@ -943,7 +960,16 @@ const file_batch_call_proto_rawDesc = "" +
 	"\fframework_id\x18\x0e \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\bconfined\x18\x0f \x01(\bR\bconfined\x12!\n" +
 	"\ffirst_number\x18\x10 \x01(\rR\vfirstNumber\x12/\n" +
-	"\areasons\x18\x11 \x03(\v2\x15.troupe.reason.ReasonR\areasons\"\x9d\x01\n" +
+	"\areasons\x18\x11 \x03(\v2\x15.troupe.reason.ReasonR\areasons\x12H\n" +
+	"\foutput_files\x18\x12 \x03(\v2%.troupe.batch.Status.OutputFilesEntryR\voutputFiles\x12E\n" +
+	"\verror_files\x18\x13 \x03(\v2$.troupe.batch.Status.ErrorFilesEntryR\n" +
+	"errorFiles\x1a>\n" +
+	"\x10OutputFilesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
+	"\x0fErrorFilesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9d\x01\n" +
 	"\bFindJobs\x12,\n" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\bR\x06active\x12\x14\n" +
@@ -994,7 +1020,7 @@ func file_batch_call_proto_rawDescGZIP() []byte {
 }
 
 var file_batch_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_batch_call_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_batch_call_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_batch_call_proto_goTypes = []any{
 	(ChangeJob_Action)(0),  // 0: troupe.batch.ChangeJob.Action
 	(*Refused)(nil),        // 1: troupe.batch.Refused
@@ -1007,39 +1033,43 @@ var file_batch_call_proto_goTypes = []any{
 	(*FindMetrics)(nil),    // 8: troupe.batch.FindMetrics
 	(*MetricsFound)(nil),   // 9: troupe.batch.MetricsFound
 	(*Capacity)(nil),       // 10: troupe.batch.Capacity
-	nil,                    // 11: troupe.batch.MetricsFound.GaugesEntry
-	nil,                    // 12: troupe.batch.MetricsFound.CountersEntry
-	(*Capacity_Agent)(nil), // 13: troupe.batch.Capacity.Agent
-	nil,                    // 14: troupe.batch.Capacity.WeightsEntry
-	(*local.Caller)(nil),   // 15: troupe.local.Caller
-	(*Job)(nil),            // 16: troupe.batch.Job
-	(State)(0),             // 17: troupe.batch.State
-	(*Progress)(nil),       // 18: troupe.batch.Progress
-	(*Item)(nil),           // 19: troupe.batch.Item
-	(*reason.Reason)(nil),  // 20: troupe.reason.Reason
+	nil,                    // 11: troupe.batch.Status.OutputFilesEntry
+	nil,                    // 12: troupe.batch.Status.ErrorFilesEntry
+	nil,                    // 13: troupe.batch.MetricsFound.GaugesEntry
+	nil,                    // 14: troupe.batch.MetricsFound.CountersEntry
+	(*Capacity_Agent)(nil), // 15: troupe.batch.Capacity.Agent
+	nil,                    // 16: troupe.batch.Capacity.WeightsEntry
+	(*local.Caller)(nil),   // 17: troupe.local.Caller
+	(*Job)(nil),            // 18: troupe.batch.Job
+	(State)(0),             // 19: troupe.batch.State
+	(*Progress)(nil),       // 20: troupe.batch.Progress
+	(*Item)(nil),           // 21: troupe.batch.Item
+	(*reason.Reason)(nil),  // 22: troupe.reason.Reason
 }
 var file_batch_call_proto_depIdxs = []int32{
-	15, // 0: troupe.batch.Submit.caller:type_name -> troupe.local.Caller
-	16, // 1: troupe.batch.Submit.job:type_name -> troupe.batch.Job
-	15, // 2: troupe.batch.ChangeJob.caller:type_name -> troupe.local.Caller
+	17, // 0: troupe.batch.Submit.caller:type_name -> troupe.local.Caller
+	18, // 1: troupe.batch.Submit.job:type_name -> troupe.batch.Job
+	17, // 2: troupe.batch.ChangeJob.caller:type_name -> troupe.local.Caller
 	0,  // 3: troupe.batch.ChangeJob.action:type_name -> troupe.batch.ChangeJob.Action
-	15, // 4: troupe.batch.FindJob.caller:type_name -> troupe.local.Caller
-	16, // 5: troupe.batch.Status.job:type_name -> troupe.batch.Job
-	17, // 6: troupe.batch.Status.state:type_name -> troupe.batch.State
-	18, // 7: troupe.batch.Status.progress:type_name -> troupe.batch.Progress
-	19, // 8: troupe.batch.Status.items:type_name -> troupe.batch.Item
-	20, // 9: troupe.batch.Status.reasons:type_name -> troupe.reason.Reason
-	15, // 10: troupe.batch.FindJobs.caller:type_name -> troupe.local.Caller
-	5,  // 11: troupe.batch.JobsFound.jobs:type_name -> troupe.batch.Status
-	11, // 12: troupe.batch.MetricsFound.gauges:type_name -> troupe.batch.MetricsFound.GaugesEntry
-	12, // 13: troupe.batch.MetricsFound.counters:type_name -> troupe.batch.MetricsFound.CountersEntry
-	13, // 14: troupe.batch.Capacity.agents:type_name -> troupe.batch.Capacity.Agent
-	14, // 15: troupe.batch.Capacity.weights:type_name -> troupe.batch.Capacity.WeightsEntry
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	17, // 4: troupe.batch.FindJob.caller:type_name -> troupe.local.Caller
+	18, // 5: troupe.batch.Status.job:type_name -> troupe.batch.Job
+	19, // 6: troupe.batch.Status.state:type_name -> troupe.batch.State
+	20, // 7: troupe.batch.Status.progress:type_name -> troupe.batch.Progress
+	21, // 8: troupe.batch.Status.items:type_name -> troupe.batch.Item
+	22, // 9: troupe.batch.Status.reasons:type_name -> troupe.reason.Reason
+	11, // 10: troupe.batch.Status.output_files:type_name -> troupe.batch.Status.OutputFilesEntry
+	12, // 11: troupe.batch.Status.error_files:type_name -> troupe.batch.Status.ErrorFilesEntry
+	17, // 12: troupe.batch.FindJobs.caller:type_name -> troupe.local.Caller
+	5,  // 13: troupe.batch.JobsFound.jobs:type_name -> troupe.batch.Status
+	13, // 14: troupe.batch.MetricsFound.gauges:type_name -> troupe.batch.MetricsFound.GaugesEntry
+	14, // 15: troupe.batch.MetricsFound.counters:type_name -> troupe.batch.MetricsFound.CountersEntry
+	15, // 16: troupe.batch.Capacity.agents:type_name -> troupe.batch.Capacity.Agent
+	16, // 17: troupe.batch.Capacity.weights:type_name -> troupe.batch.Capacity.WeightsEntry
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_batch_call_proto_init() }
@@ -1054,7 +1084,7 @@ func file_batch_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_batch_call_proto_rawDesc), len(file_batch_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

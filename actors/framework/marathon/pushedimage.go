@@ -55,7 +55,7 @@ func (m *Marathon) currentVersions(record *pb.AppRecord) []string {
 	return current
 }
 
-// imagesOfVersions returns the versions of an app that name pushed images.
+// imagesOfVersions returns the versions of an app that name pushed images. Those of a deleted app count only while its tasks run.
 func (m *Marathon) imagesOfVersions(record *pb.AppRecord) (found []*images.Definition) {
 	var current []string
 	for _, definition := range record.GetVersions() {
@@ -67,6 +67,9 @@ func (m *Marathon) imagesOfVersions(record *pb.AppRecord) (found []*images.Defin
 			current = m.currentVersions(record)
 		}
 		one := &images.Definition{Id: record.GetId(), Version: definition.GetVersion(), Current: slices.Contains(current, definition.GetVersion())}
+		if !one.Current && m.apps.Get(record.GetId()).definition() == nil {
+			continue
+		}
 		for _, name := range names {
 			image := pinned(record, definition, name)
 			if image != nil {

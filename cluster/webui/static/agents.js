@@ -65,7 +65,7 @@ export function oneAgent(id) {
   let more;
   const reasons = why('agent', id);
   return {
-    title: 'Host',
+    title: 'Host', gradual: true,
     async read(changed) {
       readLoad(id).then(changed);
       [more] = await Promise.all([readAgent(id), reasons.read()]);

@@ -5,9 +5,9 @@ import {h} from './dom.js';
 import {domainsOf} from './domains.js';
 import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
 import {appStates, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
-import {apart, badge, breakable, button, heading, link, logSearchLink, related} from './parts.js';
+import {apart, badge, breakable, button, groupLogsLink, heading, link, missing, related} from './parts.js';
 import {groupJobs, noProject, readProject, revisionTable} from './project.js';
-import {at, escaped, read} from './request.js';
+import {at, escaped, ifAbsent, read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {scalingLabel} from './scaling.js';
 import {servicesOf} from './services.js';
@@ -120,13 +120,15 @@ export const appList = () => ({
 /** @param {string} id @returns {Page} */
 export function groupOf(id) {
   let project = noProject;
+  let exists = false;
   return {
     title: id,
     async read() {
-      project = await readProject(id);
+      const inMarathon = read(`/v2/groups${escaped(id)}?embed=group.groups`).then(() => true, ifAbsent(false));
+      [project, exists] = await Promise.all([readProject(id), inMarathon]);
     },
-    show: (changed) => [
-      heading(['Group ', id], undefined, logSearchLink('group', id), mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Delete…', () => destroyGroup(id), true)]),
+    show: (changed) => !exists && project.revisions.length === 0 && !groupJobs(id, changed) ? missing('group', id) : [
+      heading(['Group ', id], undefined, groupLogsLink(id), mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Delete…', () => destroyGroup(id), true)]),
       appTable('Apps in the group', [...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), changed),
       h('div', null, groupJobs(id, changed)), h('div', null, revisionTable(project, changed)),
     ],

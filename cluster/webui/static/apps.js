@@ -16,7 +16,7 @@ import {instanceTable, memberTable, portLinks} from './instances.js';
 import {appPath, failingTask, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {badge, breakable, button, facts, heading, link, logsOf, missing, notice, ofCluster, outputLinks} from './parts.js';
 import {instructions, reasonList} from './reasons.js';
-import {read, send} from './request.js';
+import {ifAbsent, read, send} from './request.js';
 import {promote, runTable} from './rollout.js';
 import {isComputed} from './scaling.js';
 import {mayChange} from './rights.js';
@@ -153,12 +153,13 @@ export function oneApp(id) {
   /** @type {Record<string, string>|undefined} */
   let maskedEnv;
   return {
-    title: id,
+    title: id, gradual: true,
     async read(changed) {
       const embeds = 'embed=state&embed=diagnosis&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes&embed=maskedEnv';
       const [shown, info, history] = await Promise.all([
         read(`${appPath(id)}?${embeds}`), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`),
-      ]);
+      ]).catch(ifAbsent([]));
+      if (!shown) return; // The page says that the app doesn't exist.
       const {names: found, domains: published, servedPorts, traffic: counted, unusedVolumes = [], ...app} = shown.app;
       maskedEnv = shown.maskedEnv;
       marathon.apps.set(id, app);
@@ -169,7 +170,7 @@ export function oneApp(id) {
       rollout = app.rollout ?? {};
       [names, domains, served, traffic] = [found, published, servedPorts, counted];
       changed();
-      ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // The original Marathon has none.
+      ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(ifAbsent({runs: []}))); // The original Marathon has none.
       volumes = await readVolumes(app); // The agents measure them.
       const last = app.lastTaskFailure;
       if (hasFailed(app) && last.taskId !== failed && servicesOf('marathon').length > 0) { // Only the master's pages can read files.

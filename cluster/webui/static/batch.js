@@ -1,19 +1,23 @@
 // The jobs of the batch queue. Its JSON omits zeros, including the state WAITING.
 
-import {hostName} from './cluster.js';
+import {cluster, hostName, taskKey} from './cluster.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
-import {badge, bar, button, facts, heading, link, missing, notice, outputLinks, to} from './parts.js';
+import {badge, bar, button, facts, heading, link, logsOf, missing, notice, outputLinks, to} from './parts.js';
 import {reasonList} from './reasons.js';
-import {read, Refused, send} from './request.js';
+import {ifAbsent, read, send} from './request.js';
 import {mayReadFilesOf, mayRetry} from './rights.js';
 import {table} from './table.js';
+import {hostOf} from './tasks.js';
 
 const batchPath = '/services/troupe-batch/v1/jobs';
 
 /** The numbers of recent and of active jobs that are shown in addition to the running ones. */
 const recentJobs = 200;
 const activeJobs = 2000;
+
+/** The limit of the queue for the items that it lists in addition to those that it stores. */
+const maxUnfolded = 100_000;
 
 /** @type {Record<string, string>} */
 const batchKinds = {waiting: 'warn', running: 'good', succeeded: 'over', failed: 'bad', canceled: 'over'};
@@ -84,7 +88,7 @@ export function batchList() {
       omitted > 0 && notice(`Earlier waiting jobs that aren't shown or counted: ${omitted}. `, h('code', null, 'troupe batch list --all'), ' shows them.'),
       batchShares(jobs, changed), table({
         title: 'Active and recent jobs', rows: jobs, changed, empty: 'No jobs yet. Add one with troupe batch submit.',
-        text: (status) => `${status.id} ${status.job.name} ${status.job.group}`,
+        text: (status) => `${status.id} ${status.job.name} ${status.job.group} ${status.state ?? 'waiting'}`,
         columns: [
           {title: 'Job', cell: (status) => link(to('batch', `${status.id}`), `${status.id} ${status.job.name}`), by: (status) => status.id},
           {title: 'Group', wide: true, cell: (status) => status.job.group, by: (status) => status.job.group},
@@ -100,40 +104,55 @@ export function batchList() {
 /** Quotes a word if a shell would split or interpret it. @param {string} word */
 const shellWord = (word) => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
+/** Links to the output of an item's latest attempt, or names its files. @param {any} status @param {any} item */
+function itemOutput({id, job, principal, framework_id: framework, output_files: files, error_files: errorFiles}, item) {
+  const {index = 0, attempts = 0, tasks = []} = item;
+  if (attempts === 0) return null;
+  if (!job.image && !mayReadFilesOf(principal)) return h('small', null, 'only for the submitter');
+  const paths = [...new Set([files?.[index], errorFiles?.[index]].filter(Boolean))].map((path) => h('div', null, h('code', null, path)));
+  // The queue forgets the hosts of items that have succeeded at once.
+  return [paths, Array.from({length: job.first_only ? 1 : job.tasks}, (_, rank) => {
+    const taskID = `batch-${id}-${index}.${attempts}.${rank}`;
+    const agent = tasks[rank]?.agent_id ?? cluster.tasks.get(taskKey(framework, taskID))?.agent;
+    const host = tasks[rank] ? hostName(tasks[rank].host) : hostOf(agent);
+    return h('div', null, files ? host && `on ${host}` :
+      [host, ' ', agent ? outputLinks(framework, agent, taskID) : link(logsOf(framework, `batch-${id}`, taskID), 'Logs')]);
+  })];
+}
+
 /** @param {string} id @returns {Page} */
 export function oneBatchJob(id) {
-  /** @type {any} undefined before the first response, and null for an unknown job */
+  /** @type {any} null for an unknown job */
   let status;
-  /** @param {any} item */
-  const outputs = ({index = 0, attempts, tasks = []}) => tasks.map((/** @type {any} */ task, /** @type {number} */ rank) =>
-    h('div', null, `${hostName(task.host)} `, status.job.image || mayReadFilesOf(status.principal) ?
-      outputLinks(status.framework_id, task.agent_id, `batch-${status.id}-${index}.${attempts}.${rank}`) : h('small', null, 'only for the submitter')));
+  let unfolded = 1000;
   return {
     title: 'Batch job',
     async read() {
-      status = await read(`${batchPath}/${encodeURIComponent(id)}?items=true`).catch((error) => {
-        if (error instanceof Refused && error.status === 404) return null;
-        throw error;
-      });
+      status = await read(`${batchPath}/${encodeURIComponent(id)}?unfold=${unfolded}`).catch(ifAbsent(null));
     },
     show(changed) {
-      if (status === null) return missing('batch job', id, 'The job has expired or belongs to a group that you may not view, or the batch queue is not connected.');
-      if (!status) return heading(`Batch job ${id}`);
+      if (status === null) return missing('batch job', id, 'The job has expired or belongs to a group that you may not view.');
       const {job, reasons = []} = status;
       const obstacles = reasons.filter((/** @type {import('./reasons.js').Reason} */ {blocking}) => blocking);
+      const total = Object.keys(batchKinds).reduce((sum, state) => sum + (status[state] ?? 0), 0);
       /** @type {any[]} */
       const rows = [...status.items ?? []].sort((a, b) => +(b.state === 'FAILED') - +(a.state === 'FAILED'));
       return [heading(`Batch job ${id}`, batchBadge(status), retryButton(status)), reasonList(obstacles, 'Items are waiting.'), facts([
         ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', obstacles.length > 0 ? '' : status.reason], ['Image', job.image], ['User', job.user],
         ['Command', job.command && h('code', null, job.command.map(shellWord).join(' '))], ['Directory', job.directory], ['Output file', job.output],
       ]), table({
-        title: 'Items', rows, changed, empty: 'No item is running or has failed.', text: (item) => `${item.index ?? 0} ${item.state} ${item.message}`,
+        title: 'Items', rows, changed, text: (item) => `${item.index ?? 0} ${item.state ?? 'waiting'} ${item.message ?? ''}`,
+        above: rows.length < total && h('p', null, `The job has ${total} items. Omitted ones are waiting, canceled, or have succeeded at once. `,
+          unfolded < maxUnfolded && button('Load more', () => {
+            unfolded *= 10;
+            dispatchEvent(new Event('done'));
+          })),
         columns: [
           {title: 'Index', cell: (item) => `${item.index ?? 0}`, by: (item) => item.index ?? 0},
           {title: 'State', cell: batchBadge, by: (item) => item.state ?? ''},
           {title: 'Attempts', number: true, wide: true, cell: (item) => `${item.attempts ?? 0}`},
           {title: 'Message', cell: (item) => item.message ?? ''},
-          {title: 'Output', cell: outputs},
+          {title: 'Output', cell: (item) => itemOutput(status, item)},
           {title: 'Change', wide: true, cell: (item) => !!job.array && retryButton(status, item)},
         ],
       })];

@@ -3,7 +3,7 @@
 import {h} from './dom.js';
 import {stateName, time} from './format.js';
 import {badge} from './parts.js';
-import {read} from './request.js';
+import {isDenial, read} from './request.js';
 import {noteLevels} from './rights.js';
 import {plain} from './why.js';
 
@@ -33,6 +33,7 @@ export async function readJobs() {
     chronos.jobs = new Map(jobs.map((/** @type {Job} */ job) => [job.name, job]));
     [chronos.known, chronos.trouble, chronos.cluster] = [true, '', cluster];
   } catch (error) {
+    if (isDenial(error)) [chronos.known, chronos.jobs] = [false, new Map()];
     chronos.trouble = /** @type {Error} */ (error).message;
     throw error;
   }

@@ -1,8 +1,9 @@
 // The state of the cluster: the initial state and the changes from the event stream.
 
 import {amounts, amountsOf, isOver} from './format.js';
+import {joinLeader} from './leader.js';
 import {lines, records} from './recordio.js';
-import {asJSON, at, read, Refused, request} from './request.js';
+import {asJSON, at, isDenial, read, Refused, request} from './request.js';
 
 /** @typedef {import('./format.js').Amounts} Amounts */
 /**
@@ -137,6 +138,7 @@ const events = {
 async function askLeader(path, init) {
   const response = await request(path, {redirect: 'manual', ...init});
   if (response.type !== 'opaqueredirect') return response;
+  await joinLeader();
   location.assign(at(`/redirect${location.hash}`));
   return new Promise(() => {});
 }
@@ -198,13 +200,17 @@ export function usage(whose) {
   return sums;
 }
 
+function forget() {
+  cluster.known = false;
+  for (const known of [cluster.tasks, cluster.agents, cluster.lost, cluster.frameworks, texts]) known.clear();
+}
+
 /**
  * Reads the state, and returns the position in the stream where later events start.
  * @param {AbortSignal} signal @param {() => void} changed
  */
 async function readState(signal, changed) {
-  cluster.known = false;
-  for (const known of [cluster.tasks, cluster.agents, cluster.lost, cluster.frameworks, texts]) known.clear();
+  forget();
   // These are read first, so they don't have to wait for the others. The next request reports an error of the master.
   await readNewest(signal).then(changed, () => {});
   const response = await askLeader('/state-rows', {signal});
@@ -218,7 +224,7 @@ async function readState(signal, changed) {
   return response.headers.get('Troupe-Next-Event') ?? '';
 }
 
-const lost = 'The master is not responding. This page shows the last known state; running tasks continue.';
+const lost = 'The master is not responding. Running tasks continue.';
 
 /** Returns when the page is visible. */
 async function visible() {
@@ -272,6 +278,7 @@ export async function follow(changed) {
       });
       cluster.trouble = 'The master closed the connection.';
     } catch (error) {
+      if (isDenial(error)) forget();
       cluster.trouble = silence.signal.aborted ? silence.signal.reason.message : error instanceof Refused ? error.message : lost;
     }
     clearInterval(watch);
@@ -279,7 +286,7 @@ export async function follow(changed) {
     changed();
     if (!left) {
       await new Promise((resolve) => setTimeout(resolve, pause));
-      pause = Math.min(2 * pause, 30_000);
+      pause = Math.min(2 * pause, 4000);
     }
     await visible();
   }

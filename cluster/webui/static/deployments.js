@@ -8,7 +8,7 @@ import {ago, seconds} from './format.js';
 import {appPath, marathon} from './marathonstate.js';
 import {breakable, button, heading, link} from './parts.js';
 import {obstaclesIn, reasonList} from './reasons.js';
-import {read, send} from './request.js';
+import {ifAbsent, read, send} from './request.js';
 import {canaryButtons, cancel} from './rollout.js';
 import {mayChange} from './rights.js';
 import {table} from './table.js';
@@ -79,7 +79,7 @@ export const deploymentList = {
   title: 'Deployments',
   async read() {
     const paths = (await read('/v2/deployments')).flatMap(statusPaths).slice(0, explained);
-    const readOne = async (/** @type {string} */ path) => [path, await read(`${path}?embed=diagnosis`).catch(() => null)]; // It may be deleted.
+    const readOne = async (/** @type {string} */ path) => [path, await read(`${path}?embed=diagnosis`).catch(ifAbsent(null))]; // It may be deleted.
     statuses = new Map(await Promise.all(paths.map(readOne)));
   },
   show: (changed) => [heading('Deployments'), deploymentTable(marathon.deployments, changed),

@@ -14,6 +14,7 @@ let lastRequest = {query: '', time: 0};
 export async function readDisks(...agents) {
   const query = selecting(agents);
   if (query === lastRequest.query && Date.now() - lastRequest.time < 30_000) return;
+  if (Date.now() - lastRequest.time > 60_000) disks = new Map(); // They are from an earlier visit.
   lastRequest = {query, time: Date.now()};
   /** @type {{disks: Disk[]}} */
   const response = await read(`/disk-usage${query}`).catch(() => ({disks: []}));

@@ -62,7 +62,7 @@ export function oneFramework(id) {
     return !completed && (mayIn('admin', '/') || labelOf(info, 'troupe.confined') && mayIn('deployer', labelOf(info, 'troupe.group')));
   };
   return {
-    title: 'Framework',
+    title: 'Framework', gradual: true,
     read: (changed) => Promise.all([reasons.read().then(changed), mayObserve() && actors.read()]),
     show: (changed) => showFramework(id, reasons.show(), mayObserve() && actors.show(changed), changed),
   };

@@ -20,6 +20,7 @@ let lastRequest = {query: '', time: 0};
 export async function readLoad(...agents) {
   const query = selecting(agents);
   if (query === lastRequest.query && Date.now() - lastRequest.time < 10_000) return;
+  if (Date.now() - lastRequest.time > 30_000) found = undefined; // It is from an earlier visit.
   lastRequest = {query, time: Date.now()};
   const [response] = await Promise.all([read(`/host-usage${query}`).catch(() => undefined), readDisks(...agents)]);
   if (query === lastRequest.query) found = response && {...response, query};

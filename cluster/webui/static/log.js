@@ -14,6 +14,9 @@ const valueText = (value) => typeof value === 'string' ? value : JSON.stringify(
 /** The beginning of lines with a level: "ERROR …", "2026-01-31T02:00:00Z [warn] …", "level=error …", "E0131 02:00:00.000 …" in the format of glog. */
 const levels = /^(?:[EF]\d{4} |[\d\s:.,+TZ()[\]<|-]*(?:fatal|panic|critical|severe|error|err)\b|.{0,80}\blevel=\W?(?:fatal|panic|error))|^(W\d{4} |[\d\s:.,+TZ()[\]<|-]*(?:warning|warn)\b|.{0,80}\blevel=\W?warn)/i;
 
+/** For each minimum severity, an expression for the agents that matches at least these lines, also in records. */
+export const levelPatterns = ['', 'err|fatal|panic|critical|severe|warn|^[EFW]\\d{4} ', 'err|fatal|panic|critical|severe|^[EF]\\d{4} '];
+
 /** Returns the severity of a line that is not a record. @param {string} text */
 export function severityOf(text) {
   const found = levels.exec(withoutEscapes(text));
@@ -47,9 +50,6 @@ export class Log {
   #begun = false;
   #colors = new Colors();
 
-  /** Is called after the user has changed the filter. */
-  chosen = () => {};
-
   /** @param {HTMLElement} pre the element with the lines */
   constructor(pre) {
     this.pre = pre;
@@ -72,32 +72,38 @@ export class Log {
   /** Hides lines that don't match the filter. @param {Iterable<Element>} lines */
   choose(lines) {
     const {query} = place();
-    const since = Date.now() - 60_000 * Number(query.get('minutes') || Infinity);
     const least = Number(query.get('severity') ?? 0);
     const words = (query.get('words') ?? '').toLowerCase().split(/\s+/).filter(Boolean);
-    const task = query.get('task');
     for (const line of lines) {
       const text = words.length > 0 ? line.textContent?.toLowerCase() ?? '' : '';
-      line.toggleAttribute('hidden', !!task && line.getAttribute('data-task') !== task || Number(line.getAttribute('data-severity')) < least || Number(line.getAttribute('data-time') ?? Infinity) < since || !words.every((word) => text.includes(word)));
+      line.toggleAttribute('hidden', Number(line.getAttribute('data-severity')) < least || !words.every((word) => text.includes(word)));
     }
   }
 
-  /** The inputs of the filter. @param {[string, string][]} [tasks] IDs and names of the tasks that wrote the lines, which then have times */
-  controls(tasks) {
-    const {query} = place();
-    const set = (/** @type {string} */ name) => (/** @type {any} */ {target}) => {
-      remember(name, target.value);
+  /** The inputs of the filter. */
+  controls() {
+    const chosen = () => {
       this.choose(this.pre.children);
       this.pre.scrollTop = this.pre.scrollHeight;
-      this.chosen();
     };
-    const select = (/** @type {string} */ name, /** @type {string} */ label, /** @type {[string, string][]} */ options) => h('select', {'aria-label': label, onchange: set(name)},
-      options.map(([value, text]) => h('option', {'data-key': value, value, selected: (query.get(name) ?? '') === value}, text)));
-    return [
-      select('severity', 'Log level', [['', 'All levels'], ['1', 'Warnings and errors'], ['2', 'Errors']]),
-      tasks && select('task', 'Task', [['', 'All tasks'], ...tasks]),
-      tasks && select('minutes', 'Time', [['', 'Any time'], ['5', 'Last 5 minutes'], ['15', 'Last 15 minutes'], ['60', 'Last hour']]),
-      h('input', {type: 'search', value: query.get('words') ?? '', placeholder: 'Filter', 'aria-label': 'Filter lines', oninput: set('words')}),
-    ];
+    return [levelSetting(chosen), setting('input', 'words', chosen, {type: 'search', placeholder: 'Filter', 'aria-label': 'Filter lines'})];
   }
 }
+
+/**
+ * Returns a control whose value is a part of the address.
+ * @param {'input'|'select'} tag @param {string} name @param {() => void} chosen @param {Record<string, any>} properties @param {string[][]} [options]
+ */
+export function setting(tag, name, chosen, properties, options = []) {
+  const current = place().query.get(name) ?? '';
+  const set = (/** @type {any} */ {target}) => {
+    remember(name, target.value);
+    chosen();
+  };
+  return h(tag, {name, ...tag === 'input' ? {value: current, oninput: set} : {onchange: set}, ...properties},
+    options.map(([value, text]) => h('option', {'data-key': value, value, selected: value === current}, text)));
+}
+
+/** @param {() => void} chosen */
+export const levelSetting = (chosen) =>
+  setting('select', 'severity', chosen, {'aria-label': 'Log level'}, [['', 'All levels'], ['1', 'Warnings and errors'], ['2', 'Errors']]);

@@ -1,4 +1,4 @@
-// The login page of a master. `troupe ui` opens it with a code in the fragment, which browsers don't send to servers.
+// The login page of a master. Browsers don't send the fragment to servers, which has a code of `troupe ui` or the handover of leader.js.
 
 import {byID, h} from './dom.js';
 import {at, read, send} from './request.js';
@@ -51,10 +51,8 @@ async function show(problem) {
   /** @type {HTMLElement} */ (form.elements.namedItem('principal')).focus();
 }
 
-const code = new URLSearchParams(location.hash.slice(1)).get('code');
-if (code) {
-  history.replaceState(null, '', location.pathname + location.search); // The code must not stay in the history.
-  logIn({code}).catch((error) => show(error.message));
-} else {
-  show().catch((error) => main.replaceChildren(h('p', {class: 'notice'}, error.message)));
-}
+const proof = Object.fromEntries([...new URLSearchParams(location.hash.slice(1))].filter(([name, value]) => value && ['code', 'handover'].includes(name)));
+const fail = (/** @type {Error} */ error) => main.replaceChildren(h('p', {class: 'notice'}, error.message));
+history.replaceState(null, '', location.pathname + location.search); // The proof must not stay in the history.
+if (proof.code || proof.handover) logIn(proof).catch((error) => show(proof.code && error.message)).catch(fail);
+else show().catch(fail);

@@ -14,12 +14,12 @@ import {imageList} from './images.js';
 import {create as createJob} from './jobforms.js';
 import {jobPages} from './jobs.js';
 import {launch, tidy} from './launch.js';
+import {otherMasters, watchLeader} from './leader.js';
 import {marathon, watch} from './marathonstate.js';
 import {overview} from './overview.js';
-import {allLogs} from './logs.js';
-import {logSearch} from './logsearch.js';
+import {logsOfGroup, logsOfTasks} from './logs.js';
 import {maintenance} from './maintenance.js';
-import {flagList, masterList, masterLog, otherMasters, readFlags, readMasters} from './master.js';
+import {flagList, masterList, masterLog, readFlags} from './master.js';
 import {offerList} from './offers.js';
 import {heading, link, notFound, notice} from './parts.js';
 import {awaitRights, may, mayAnywhere, operates, readRights} from './rights.js';
@@ -52,7 +52,7 @@ const menu = () => ({
   ],
   more: [
     ['Security', [['secrets', 'Secrets'], ...user.hidden ? [] : [['access', 'Access']]]],
-    ['Scheduling', [['tasks', 'Tasks', 'logs', 'logsearch'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
+    ['Scheduling', [['tasks', 'Tasks', 'logs'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
     ['Cluster', [['alerts', 'Alerts'], ...operates() ? [['maintenance', 'Maintenance'], ['masters', 'Masters'], ['flags', 'Flags'], ['log', 'Log']] : []]],
   ],
 });
@@ -67,7 +67,7 @@ let awaitsService = false;
 function withoutService(service) {
   awaitsService = true;
   return {
-    title: `${service} is not connected`, early: true,
+    title: `${service} is not connected`, early: true, gradual: true,
     read: () => readServices(servicesChanged),
     leave() { awaitsService = false; },
     show: () => [heading(`${service} is not connected`), notice(`Running tasks continue. This page opens as soon as ${service} connects to the master.`),
@@ -102,8 +102,7 @@ function find(path, query) {
     case 'masters': return masterList;
     case 'tasks': return rest.length > 0 ? oneTask(id, rest[0]) : taskList;
     case 'output': return lastOutput(id, rest[0]);
-    case 'logs': return allLogs(id, rest[0] ?? '');
-    case 'logsearch': return logSearch(id, rest[0] ?? '');
+    case 'logs': return id === 'group' ? logsOfGroup(rest[0] ?? '/') : logsOfTasks(id, rest[0] ?? '');
     case 'frameworks': return id ? oneFramework(id) : frameworkList;
     case 'agents': return id ? ofAgent(id, rest, query) : agentList;
   }
@@ -154,6 +153,7 @@ const updateRights = () => readRights(() => {
 updateRights();
 setInterval(() => document.hidden || updateRights(), 10_000);
 follow(changed);
+watchLeader();
 setInterval(tidy, 5000);
 
 /** Follows Marathon only while its pages are visible, because browsers limit the number of connections. */
@@ -172,11 +172,6 @@ function servicesChanged() {
 const updateServices = () => document.hidden || readServices(servicesChanged);
 updateServices();
 setInterval(updateServices, 10_000);
-
-/** The other masters must be known before this one fails. */
-const updateMasters = () => !document.hidden && operates() && readMasters().catch(() => {});
-updateMasters();
-setInterval(updateMasters, 60_000);
 
 const leave = byID('logout');
 leave.onclick = logOut;

@@ -28,7 +28,7 @@ async function readMachines() {
   const down = new Set(down_machines.map(keyOf));
   const answers = new Map(draining_machines.map((/** @type {any} */ {id, statuses}) => [keyOf(id), statuses]));
   machines = windows.flatMap(({machine_ids, unavailability: {start, duration}}) => machine_ids.map((/** @type {Machine} */ id) => ({
-    id, start: start.nanoseconds / 1e9, seconds: duration && duration.nanoseconds / 1e9, state: down.has(keyOf(id)) ? 'down' : 'scheduled', answers: answers.get(keyOf(id)) ?? [],
+    id, start: start.nanoseconds / 1e9, seconds: duration && (duration.nanoseconds ?? 0) / 1e9, state: down.has(keyOf(id)) ? 'down' : 'scheduled', answers: answers.get(keyOf(id)) ?? [],
   })));
 }
 
@@ -40,7 +40,7 @@ function machinesOf(text) {
   const agents = [...cluster.agents.values()];
   return [...new Set(text.split(/[\s,]+/).filter(Boolean))].map((host) => {
     const agent = agents.find((agent) => [agent.host, agent.hostname, agent.ip].includes(host));
-    if (!agent) throw new Error(`No agent is registered on “${host}”. The “Agents” page lists all hosts.`);
+    if (!agent) throw new Error(`No agent is registered on “${host}”. The “Hosts” page lists all hosts.`);
     return {hostname: agent.hostname, ip: agent.ip};
   });
 }
@@ -48,20 +48,25 @@ function machinesOf(text) {
 /** Formats a date for a time input: local, without seconds. @param {Date} date */
 const local = (date) => new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 
+/** How long the form may take to fill in with a start of now, in milliseconds. */
+const startTolerance = 10 * 60_000;
+
 const plan = () => ask({
   title: 'Schedule maintenance', button: 'Schedule',
   about: 'Frameworks are notified, so that they can move their tasks. Tasks keep running until maintenance starts.',
   fields: [
-    field('hosts', 'Hosts', {rows: 2, required: true, hint: 'Hostnames as on the “Agents” page, separated by spaces or lines.'}),
+    field('hosts', 'Hosts', {rows: 2, required: true, hint: 'Names as on the “Hosts” page, separated by spaces or lines.'}),
     field('start', 'Start', {type: 'datetime-local', value: local(new Date(Date.now() + 3600_000)), required: true}),
     field('hours', 'Duration in hours', {type: 'number', min: 0, step: 'any', value: 1, hint: 'Empty: open-ended.'}),
   ],
   async act(values) {
     const ids = machinesOf(typed(values, 'hosts'));
-    const hours = typed(values, 'hours');
+    const [start, hours] = [new Date(typed(values, 'start')).getTime(), typed(values, 'hours')];
+    if (start < Date.now() - startTolerance) throw new Error('“Start” is in the past.');
+    if (hours && Number(hours) * 60 < 1) throw new Error('“Duration in hours” must be at least one minute. Leave it empty for open-ended maintenance.');
     await readMachines();
     await update([...windows, {machine_ids: ids, unavailability: {
-      start: {nanoseconds: new Date(typed(values, 'start')).getTime() * 1e6}, ...hours && {duration: {nanoseconds: Math.round(Number(hours) * 3600) * 1e9}},
+      start: {nanoseconds: start * 1e6}, ...hours && {duration: {nanoseconds: Math.round(Number(hours) * 3600) * 1e9}},
     }}]);
   },
 });
@@ -98,7 +103,7 @@ export const maintenance = {
       {title: 'Host', cell: ({id}) => nameOf(id), by: ({id}) => nameOf(id)},
       {title: 'State', cell: ({state}) => badge(state, state === 'down' ? 'over' : 'warn'), by: ({state}) => state},
       {title: 'Start', cell: ({start}) => time(start), by: ({start}) => start},
-      {title: 'Duration', wide: true, cell: ({seconds}) => seconds ? duration(seconds) : 'open-ended', by: ({seconds}) => seconds},
+      {title: 'Duration', wide: true, cell: ({seconds}) => seconds === undefined ? 'open-ended' : duration(seconds), by: ({seconds}) => seconds},
       {title: 'Framework responses', wide: true, cell: ({answers}) => answers.map(({status}) => status.toLowerCase()).join(', ') || '–'},
       {title: 'Change', cell: (row) => h('span', {class: 'actions'}, row.state === 'down' ? may('STOP_MAINTENANCE') && button('End maintenance…', () => end(row)) :
         [may('START_MAINTENANCE') && button('Start maintenance…', () => begin(row), true), may('UPDATE_MAINTENANCE_SCHEDULE') && button('Cancel…', () => cancel(row))])},

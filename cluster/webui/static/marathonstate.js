@@ -1,6 +1,6 @@
 // The state of Marathon: the initial apps and deployments, and the changes from the event stream.
 
-import {at, escaped, read} from './request.js';
+import {at, escaped, isDenial, read} from './request.js';
 import {noteLevels} from './rights.js';
 
 /**
@@ -92,6 +92,7 @@ let watched = false;
 export function watch(on, changed) {
   if (on === watched) return;
   watched = on;
+  if (!on && !document.hidden) marathon.known = false; // The user has left its pages.
   stop();
   stop = on ? follow(changed) : () => {};
 }
@@ -116,6 +117,7 @@ export function follow(changed) {
         marathon.trouble = '';
       } catch (error) {
         all = true;
+        if (isDenial(error)) marathon.known = false;
         marathon.trouble = /** @type {Error} */ (error).message;
       }
       changed();
@@ -131,8 +133,8 @@ export function follow(changed) {
       update();
     };
     stream.onerror = async () => {
-      marathon.trouble = 'Marathon is not responding.';
-      changed();
+      all = true;
+      update(); // A stream doesn't tell why it has failed.
       if (stream.readyState !== EventSource.CLOSED) return; // The browser reconnects automatically, except after a response that is not a stream.
       // A standby instance redirects to the leader, which may reject requests from this page's origin.
       const leader = await read('/v2/leader').then((answer) => answer.leader, () => '');

@@ -1,6 +1,6 @@
 // The master's flags and log.
 
-import {call, cluster} from './cluster.js';
+import {call} from './cluster.js';
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {output} from './output.js';
@@ -32,16 +32,8 @@ export const flagList = {
 /** In the format of /masters. @type {{address: string, leading?: boolean, joining?: boolean, present?: boolean}[]|undefined} */
 let masters;
 
-export async function readMasters() {
+async function readMasters() {
   ({members: masters = []} = await read('/masters'));
-}
-
-/** Links to the current page on the other masters, if an error may mean that one of them leads now. @param {string} trouble */
-export function otherMasters(trouble) {
-  const named = /--master=([\w.:,[\]-]+)/.exec(trouble)?.[1].split(',');
-  const addresses = named ?? (cluster.trouble && masters && masters.length > 1 ? masters.map(({address}) => address) : []);
-  const others = addresses.filter((address) => address !== location.host && /^[\w.:[\]-]+:\d+$/.test(address));
-  return others.length > 0 && [' Open this page on ', others.map((address, i) => [i > 0 && ' or ', link(`//${address}/${location.hash}`, address)]), '.'];
 }
 
 /** The masters, in the words of `troupe masters`. @type {Page} */

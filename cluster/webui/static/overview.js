@@ -28,11 +28,11 @@ const parts = {
   metrics: {},
   /** @type {{value?: {apps: App[], deployments: Deployment[]}, error?: string}} */
   apps: {},
-  /** @type {{value?: void, error?: string}} */
+  /** @type {{value?: import('./chronosstate.js').Job[], error?: string}} */
   jobs: {},
   /** @type {{value?: {settings?: any, declined?: boolean, listed?: number, snapshots?: {volume?: string, time: number}[]}, error?: string}} */
   backups: {},
-  /** @type {{value?: void, error?: string}} */
+  /** @type {{value?: import('./troubles.js').Trouble[], error?: string}} */
   problems: {},
 };
 
@@ -40,6 +40,7 @@ const kinds = ['bad', 'warn', 'good', 'over'];
 const has = (/** @type {string} */ service) => servicesOf(service).length > 0;
 const pathOf = (/** @type {string} */ first, /** @type {string} */ id) => to(first, ...id.split('/').slice(1));
 const groupOf = (/** @type {string} */ id) => id.replace(/\/[^/]*$/, '') || '/';
+const problemsOf = (/** @type {RegExp} */ kinds) => parts.problems.value ? troublesOf(kinds) : [];
 const empty = (/** @type {any[]} */ ...text) => h('p', {class: 'empty'}, text);
 
 /** @param {string} title @param {any} summary @param {any} more a link to the whole list @param {...any} content */
@@ -61,7 +62,7 @@ const workloads = () => [
     group: groupOf(app.id), name: app.id.slice(app.id.lastIndexOf('/') + 1), href: app.pod ? '#/apps' : pathOf('apps', app.id),
     note: app.instances > 0 && app.state !== 'finished' ? `${number(app.running)}/${number(app.instances)}` : '', state: stateOf(app),
   })),
-  ...(parts.jobs.error ? [] : [...chronos.jobs.values()]).map((job) => ({group: job.group || '/', name: job.name, href: to('jobs', job.name), note: 'job', state: jobResult(job), isJob: true})),
+  ...(parts.jobs.value ?? []).map((job) => ({group: job.group || '/', name: job.name, href: to('jobs', job.name), note: 'job', state: jobResult(job), isJob: true})),
 ];
 
 /** @param {Workload[]} all */
@@ -73,7 +74,7 @@ function workloadCard(all) {
   const errors = [['Marathon', parts.apps.error], ['Chronos', parts.jobs.error]].filter(([, error]) => error);
   return card('Apps and jobs', [all.length > jobs && counted(all.length - jobs, 'app'), jobs > 0 && counted(jobs, 'job')].filter(Boolean).join(', '), has('marathon') && link('#/apps', 'All apps'),
     errors.map(([name, error]) => h('p', null, badge(`No states from ${name}`, 'warn'), ' ', h('small', null, error))),
-    all.length + errors.length === 0 && (has('marathon') && !parts.apps.value || has('chronos') && !chronos.known ? loading() : empty('No apps or jobs yet.')),
+    all.length + errors.length === 0 && (has('marathon') && !parts.apps.value || has('chronos') && !parts.jobs.value ? loading() : empty('No apps or jobs yet.')),
     groups.slice(0, limits.groups).map(([group, members]) => h('div', {class: 'group'},
       h('h3', null, link(pageOf(group, members), group === '/' ? 'No group' : group)),
       h('ul', null, members.slice(0, limits.workloads).map(({name, href, note, state}) => h('li', null, h('a', {href, title: name}, name), h('small', null, note), badge(...state))),
@@ -112,7 +113,7 @@ function firstAgents() {
 
 function hostCard() {
   const metrics = parts.metrics.value;
-  const absent = troublesOf(/^agent_(unreachable|missing|down)$/).flatMap(({kind, severity, hosts = []}) => hosts.map((host) => [host, badge(kind.slice('agent_'.length), severityKind(severity)), '', '', '']));
+  const absent = problemsOf(/^agent_(unreachable|missing|down)$/).flatMap(({kind, severity, hosts = []}) => hosts.map((host) => [host, badge(kind.slice('agent_'.length), severityKind(severity)), '', '', '']));
   const agents = firstAgents();
   const rows = [...absent, ...agents.map((agent) => [
     link(to('agents', agent.id), agents.some((other) => other !== agent && other.host === agent.host) ? `${agent.host}:${agent.port}` : agent.host),
@@ -128,7 +129,7 @@ function hostCard() {
 
 function backupCard() {
   const {value: {settings, declined, listed, snapshots = []} = {}, error} = parts.backups;
-  const [problem] = troublesOf(/snapshot|^repository_/);
+  const [problem] = problemsOf(/snapshot|^repository_/);
   const all = snapshots.toSorted((a, b) => b.time - a.time);
   const [newest, oldest, volumes] = [all[0], all.at(-1), all.filter(({volume}) => volume).length];
   const state = (/** @type {any} */ text, /** @type {string} */ kind, /** @type {any[]} */ ...details) =>
@@ -144,7 +145,7 @@ function backupCard() {
 
 /** Returns the badge for the state of the whole cluster. It says “All is well” only when all parts are known. @param {Workload[]} all */
 function verdict(all) {
-  const problems = parts.problems.error ? undefined : causes();
+  const problems = parts.problems.value;
   if (!problems || cluster.trouble) return (parts.problems.error || cluster.trouble) && badge('State unknown', 'warn');
   const urgent = problems.filter(({severity}) => severity !== 'NOTICE');
   if (urgent.length > 0) return badge(counted(urgent.length, 'problem'), severityKind(urgent[0].severity));
@@ -152,7 +153,7 @@ function verdict(all) {
   if (failed > 0) return badge(`${counted(failed, 'failure')} of apps or jobs`, 'warn');
   if (parts.apps.error || parts.jobs.error) return badge('State unknown', 'warn');
   if (problems.length > 0) return badge(counted(problems.length, 'notice'), 'over');
-  return cluster.agents.size > 0 && (parts.apps.value || !has('marathon')) && (chronos.known || !has('chronos')) && badge('All is well', 'good');
+  return cluster.agents.size > 0 && (parts.apps.value || !has('marathon')) && (parts.jobs.value || !has('chronos')) && badge('All is well', 'good');
 }
 
 /** The parts whose requests are running. A service that hangs must not delay the others. */
@@ -160,7 +161,10 @@ const pending = new Set();
 
 /** @type {Page} */
 export const overview = {
-  title: 'Overview', early: true,
+  title: 'Overview', early: true, gradual: true,
+  leave() {
+    Object.assign(parts, {metrics: {}, apps: {}, jobs: {}, backups: {}, problems: {}});
+  },
   async read(changed) {
     const update = async (/** @type {keyof typeof parts} */ name, /** @type {() => Promise<any>} */ request) => {
       if (pending.has(name)) return;
@@ -172,13 +176,13 @@ export const overview = {
     const selected = cluster.agents.size > maxMeasured ? firstAgents().map(({id}) => id) : []; // none: all
     readLoad(...selected).then(changed);
     if (has('marathon')) update('apps', () => read('/v2/overview'));
-    if (has('chronos')) update('jobs', readJobs);
+    if (has('chronos')) update('jobs', () => readJobs().then(() => [...chronos.jobs.values()]));
     update('backups', () => read('/snapshots?latest=true'));
-    await Promise.all([update('problems', readTroubles), !seesOnlyGroups() && update('metrics', () => read('/metrics/snapshot')),
+    await Promise.all([update('problems', () => readTroubles().then(causes)), !seesOnlyGroups() && update('metrics', () => read('/metrics/snapshot')),
       cluster.known && (selected.length > 0 ? Promise.all(selected.map(readAgent)) : readAgents())]);
   },
   show() {
-    const [all, problems, running] = [workloads(), causes() ?? [], parts.metrics.value?.['master/tasks_running']];
+    const [all, problems, running] = [workloads(), parts.problems.value ?? [], parts.metrics.value?.['master/tasks_running']];
     return h('div', {class: 'overview'},
       heading('Overview', verdict(all) || null, link('#/tasks', running === undefined ? 'All tasks' : `${counted(running, 'task')} running`)),
       parts.problems.error ? card('Problems', null, null, empty(parts.problems.error)) : problems.length === 0 ? h('div', {hidden: true}) :

@@ -24,8 +24,8 @@ export const related = (...pages) => !apart && pages.map(([href, title]) => h('a
  */
 export const logsOf = (framework, name, task) => ofCluster(to('logs', framework, name) + (task ? `?${new URLSearchParams({task})}` : ''));
 
-/** Links to the search in the output of running and finished tasks. @param {'app'|'group'|'job'|'task'} kind @param {string} id */
-export const logSearchLink = (kind, id) => h('a', {class: 'button', href: ofCluster(to('logsearch', kind, id))}, 'Search logs');
+/** Links to the output of all apps and jobs of a group. @param {string} id */
+export const groupLogsLink = (id) => h('a', {class: 'button', href: ofCluster(to('logs', 'group', id))}, 'Logs');
 
 /** Returns the part of a task's ID that distinguishes it from other instances, restarts or runs. @param {string} id */
 export const shortName = (id) => /([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}(?:\._app(\.\d+))?/.exec(id)?.slice(1).join('') ?? /^ct:\d*(\d{8}:\d+):/.exec(id)?.[1] ?? id;

@@ -4,7 +4,7 @@ import {chronos, jobState, lastResult, readJobs} from './chronosstate.js';
 import {h} from './dom.js';
 import {ago, seconds} from './format.js';
 import {badge, link} from './parts.js';
-import {escaped, read} from './request.js';
+import {escaped, ifAbsent, read} from './request.js';
 import {servicesOf} from './services.js';
 import {table} from './table.js';
 
@@ -25,7 +25,7 @@ export const noProject = {revisions: [], modified: []};
 /** @param {string} group @returns {Promise<Project>} */
 export async function readProject(group) {
   const [project] = await Promise.all([
-    read(`/v2/revisions${escaped(group)}`).catch(() => noProject), // The original Marathon has none.
+    read(`/v2/revisions${escaped(group)}`).catch(ifAbsent(noProject)), // The original Marathon has none.
     servicesOf('chronos').length > 0 && readJobs().catch(() => {}), // groupJobs shows the reason.
   ]);
   return project;

@@ -4,28 +4,46 @@
 
 /** An unsuccessful response. */
 export class Refused extends Error {
-  /** @param {number} status @param {string} message @param {Consequence[]} [consequences] those that the request doesn't accept */
-  constructor(status, message, consequences = []) {
+  /** @param {number} status @param {string} message @param {Consequence[]} [consequences] those that the request doesn't accept @param {string} [code] */
+  constructor(status, message, consequences = [], code = '') {
     super(message);
     this.status = status;
+    this.code = code;
     this.consequences = consequences;
   }
 }
+
+/** Whether an error means that the user may not view or do something. @param {unknown} error */
+export const isDenial = (error) => error instanceof Refused && error.status === 403;
+
+/** Returns a handler of errors that yields a value if the object or the endpoint doesn't exist. @template T @param {T} value */
+export const ifAbsent = (value) => (/** @type {unknown} */ error) => {
+  if (error instanceof Refused && error.status === 404 && error.code !== 'no_service') return value;
+  throw error;
+};
 
 /** The consequences that the user has accepted in the open dialog, as KIND:SUBJECT. Servers refuse a change with any other. */
 export const acceptance = {keys: /** @type {string[]} */ ([])};
 
 export const asJSON = {'Content-Type': 'application/json', Accept: 'application/json'};
 
-/** Converts an error from Marathon or Chronos, which is JSON with a list of details. @param {string} text */
+/** The page's own words for refusals whose texts are written for commands, by their codes. @type {Record<string, string>} */
+const wordings = {
+  no_command: 'Enter an image or a command.',
+  no_service: 'The service for this page is not connected to the master. Running tasks continue.',
+  no_leader: 'No master leads at the moment. Running tasks continue.',
+};
+
+/** Returns the sentences of an error, which is a text, or JSON with a message and details, or with a list of errors. @param {string} text */
 function reason(text) {
+  if (!/^[{[<]/.test(text)) return text;
   try {
-    const {message, details, deployments} = JSON.parse(text);
+    const {message, details, errors, deployments} = JSON.parse(text);
     if (deployments?.length > 0) return 'Another deployment is in progress. Wait until it has finished, or stop it on the “Deployments” page.';
-    const list = Array.isArray(details) ? details.map(({path, errors, message: detail}) => detail ?? `${path}: ${errors.join(', ')}`) : details ? [details] : [];
-    return [message, ...list].join('\n');
+    const list = [details, errors].flat().map((detail) => detail?.errors ? `${detail.path}: ${detail.errors.join(', ')}` : detail?.message ?? detail);
+    return [message, ...list].filter((line) => typeof line === 'string').join('\n');
   } catch {
-    return text;
+    return ''; // such as the HTML of a proxy
   }
 }
 
@@ -62,9 +80,11 @@ export const logIn = () => location.assign(`${at('/ui/login.html')}?${new URLSea
  * @param {string} path @param {RequestInit} [init] @param {boolean} [isHarmless]
  */
 export async function request(path, init, isHarmless = (init?.method ?? 'GET') === 'GET') {
+  // Browsers would send the request for x/../key to key.
+  if (/^[^?]*\/\.\.?(\/|\?|$)/.test(path)) throw new Error('A name, or a part of it between slashes, can’t be “.” or “..”.');
   // With Troupe-Page, the browser doesn't ask for a password itself. With Troupe-Code, Marathon sends all fields.
   const headers = {
-    ...init?.headers, ...(hasLogin && {'Troupe-Page': '1'}), ...((path.includes('/v2/') || !isHarmless) && {'Troupe-Code': '?'}),
+    ...init?.headers, ...(hasLogin && {'Troupe-Page': '1'}), 'Troupe-Code': '?',
     ...(!isHarmless && {'Troupe-Accept': acceptance.keys.map(encodeURIComponent).join() || 'none'}),
   };
   const attempt = () => fetch(at(path), {...init, headers});
@@ -73,10 +93,9 @@ export async function request(path, init, isHarmless = (init?.method ?? 'GET') =
   });
   if (response.ok || response.type === 'opaqueredirect') return response;
   if (response.status === 401 && hasLogin) logIn();
-  if (response.headers.get('Troupe-Code') === 'no_command') throw new Refused(response.status, 'Enter an image or a command.');
-  const text = (await response.text()).trim();
-  const {consequences} = response.headers.get('Troupe-Code') === 'unaccepted' ? JSON.parse(text) : {consequences: []};
-  throw new Refused(response.status, explain(response.status, reason(text)), consequences);
+  const [code, text] = [response.headers.get('Troupe-Code') ?? '', (await response.text()).trim()];
+  const {consequences} = code === 'unaccepted' ? JSON.parse(text) : {consequences: []};
+  throw new Refused(response.status, wordings[code] ?? explain(response.status, reason(text)), consequences, code);
 }
 
 /** Reads JSON. @param {string} path @param {RequestInit} [init] @returns {Promise<any>} */

@@ -31,9 +31,11 @@ export function awaitRights() {
 export async function readRights(changed) {
   try {
     const own = await read('/rights?grants=true');
+    const before = allowed && limited ? groupsWith('viewer') : [];
     [allowed, limited, principal] = [new Set(own.actions), !!own.grants, own.principal ?? ''];
     // ACLs can allow changes of one service and not of another. An anonymous user is asked to log in.
     levels = limited || own.read_only || own.principal && !may('RUN_TASK') ? own.levels : undefined;
+    if (!before.every((group) => mayIn('viewer', group))) location.reload(); // No event removes what the user may no longer view.
   } catch {
     // The last known rights stay.
   }

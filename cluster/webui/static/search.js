@@ -6,7 +6,7 @@ import {chronos, jobState, lastResult, readJobs} from './chronosstate.js';
 import {cluster} from './cluster.js';
 import {h} from './dom.js';
 import {isOver} from './format.js';
-import {badge, heading, link, to} from './parts.js';
+import {badge, heading, link, notice, to} from './parts.js';
 import {read} from './request.js';
 import {servicesOf} from './services.js';
 import {place} from './shell.js';
@@ -38,10 +38,17 @@ export function searchBox() {
 
 /** @typedef {{kind: string, name: string, href: string, state: () => any}} Owner an app or a job */
 
-/** Returns the apps and jobs whose names contain a text. @param {string} text @returns {Promise<Owner[]>} */
-async function readOwners(text) {
+/**
+ * Returns the apps and jobs whose names contain a text.
+ * @param {string} text @param {string[]} failures receives the errors of services @returns {Promise<Owner[]>}
+ */
+async function readOwners(text, failures) {
   const name = text.trim().toLowerCase();
-  const ofKind = async (/** @type {string} */ kind, /** @type {() => Promise<Owner[]>} */ find) => name && servicesOf(kind).length > 0 ? find().catch(() => []) : [];
+  const ofKind = async (/** @type {string} */ kind, /** @type {() => Promise<Owner[]>} */ find) => !name || servicesOf(kind).length === 0 ? [] :
+    find().catch(({message}) => {
+      failures.push(`${kind === 'marathon' ? 'Apps' : 'Jobs'} were not searched: ${message}`);
+      return [];
+    });
   return (await Promise.all([
     ofKind('marathon', async () => (await read(`/v2/apps?${new URLSearchParams({id: name, embed: 'apps.lastTaskFailure'})}&embed=state`)).apps.map((/** @type {any} */ app) =>
       ({kind: 'app', name: app.id, href: `#/apps${app.id}`, state: () => appState(app)}))),
@@ -58,10 +65,13 @@ export function search(text) {
   const reasons = whyName(text.trim());
   /** @type {Owner[]} */
   let owners = [];
+  let omitted = '';
   return {
     title: `Search for ${text}`,
     async read() {
-      [owners] = await Promise.all([readOwners(text), reasons.read()]);
+      const failures = /** @type {string[]} */ ([]);
+      [owners] = await Promise.all([readOwners(text, failures), reasons.read()]);
+      omitted = failures.join('\n');
     },
     show(changed) {
       const words = text.toLowerCase().split(/\s+/).filter(Boolean);
@@ -70,6 +80,7 @@ export function search(text) {
       const agents = [...cluster.agents.values()].filter((agent) => fits(`${agent.host}:${agent.port} ${agent.hostname} ${agent.id}`));
       const frameworks = [...cluster.frameworks.values()].filter(({framework_info: info}) => fits(`${info.name} ${info.id.value} ${info.roles ?? info.role}`));
       return [
+        h('div', null, omitted && notice(omitted)),
         heading(['Search for ', text]),
         owners.length > 0 && table({title: 'Apps and jobs', rows: owners, empty: '', changed, columns: [
           {title: 'Name', cell: ({name, href}) => link(href, name)}, {title: 'Kind', cell: ({kind}) => kind}, {title: 'State', cell: ({state}) => state()},

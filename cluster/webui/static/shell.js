@@ -1,8 +1,12 @@
 // Shows the page for the current address, and updates it after changes.
+//
+// A page appears when its data has been read during this visit. After a failure, the error is above it, and it loses its colors, which
+// stand for current states. If the user may no longer view the data, only the error stays.
 
 import {byID, h, morph} from './dom.js';
 import {closeMenuWhenDone, showMenu} from './menu.js';
-import {loading} from './parts.js';
+import {heading, loading, notice} from './parts.js';
+import {isDenial} from './request.js';
 import {mayAnywhere} from './rights.js';
 
 /** Returns the unescaped parts of the address. */
@@ -24,7 +28,7 @@ export function remember(name, value) {
 
 /**
  * Runs the pages.
- * @param {{name: () => string, menu: () => import('./menu.js').Menu, find: (parts: string[], query: URLSearchParams) => Page, source: () => {known: boolean, trouble: string}, help?: (trouble: string) => any}} site
+ * @param {{name: () => string, menu: () => import('./menu.js').Menu, find: (parts: string[], query: URLSearchParams) => Page, source: () => {known: boolean, trouble: string}, help?: () => any}} site
  * name: of the cluster, or of the daemon and its cluster; help: returns what follows the error of the connection;
  * source: the state that the current page shows, with whether it has been read, and the error of the connection
  * @returns {() => void} to be called after each change
@@ -36,20 +40,36 @@ export function run({name, menu, find, source, help}) {
   let due = false;
   let again = false;
   let timer = 0;
-  let wrong = '';
+  let visit = 0;
+  /** Whether the page has read its data. */
+  let isRead = false;
+  /** The error of its last read. @type {Error|undefined} */
+  let wrong;
+
+  /** @param {Page} page */
+  function content(page) {
+    const {known, trouble} = source();
+    const failure = (trouble || wrong?.message)?.replace(/\.?$/, '.');
+    const isShown = (known || page.early) && (isRead || !page.read || page.gradual) && !isDenial(wrong);
+    main.classList.toggle('outdated', !!failure);
+    return [
+      h('div', null, failure && notice(failure, isShown && (known || isRead) && ' This page shows the last known state.', !!trouble && help?.())),
+      isShown ? page.show(changed) : failure ? heading(page.title) : loading(),
+    ];
+  }
 
   function show() {
     const began = performance.now();
     const {known, trouble: problem} = source();
-    morph(connection, h('p', null, problem ? [`${problem.replace(/\.?$/, '.')} Reconnecting…`, help?.(problem)] : known ? 'Live' : 'Connecting…'));
+    morph(connection, h('p', null, problem ? 'Reconnecting…' : known ? 'Live' : 'Connecting…'));
     connection.className = problem ? 'bad' : known ? 'live' : '';
     const create = document.querySelector('header:not(:has(#search)) #launch'); // On the master's pages, it depends on the page.
     create?.toggleAttribute('hidden', !mayAnywhere('deployer'));
     showMenu(nav, menu(), place().parts[0]);
-    if (page && (known || page.early)) {
+    if (page) {
       document.title = `${page.title} – ${name()} at ${location.hostname}`;
-      morph(main, h('main', null, page.show(changed), wrong && h('p', {class: 'notice failure', role: 'alert'}, wrong)));
-    } else if (problem) morph(main, h('main', null, h('h1', null, page?.title), h('p', {class: 'empty'}, 'This page appears when the connection is back.')));
+      morph(main, h('main', null, content(page)));
+    }
     return performance.now() - began;
   }
 
@@ -73,15 +93,12 @@ export function run({name, menu, find, source, help}) {
   /** Requests data for which there are no events. The interval increases with the duration of a request, up to 15 seconds. */
   async function refresh() {
     clearTimeout(timer);
-    const asked = page;
-    const began = performance.now();
-    try {
-      if (!document.hidden) await asked?.read?.(changed);
-      wrong = '';
-    } catch (error) {
-      wrong = source().trouble ? '' : /** @type {Error} */ (error).message;
-    }
-    if (page !== asked) return;
+    if (document.hidden) return;
+    const [asked, began] = [visit, performance.now()];
+    const error = await page?.read?.(changed).then(() => undefined, (error) => error);
+    if (visit !== asked) return;
+    [wrong, isRead] = [error, !error || isRead && !isDenial(error)];
+    clearTimeout(timer);
     changed();
     timer = setTimeout(refresh, Math.min(15_000, Math.max(2000, 20 * (performance.now() - began))));
   }
@@ -89,7 +106,8 @@ export function run({name, menu, find, source, help}) {
   function route() {
     const {parts, query} = place();
     page?.leave?.();
-    wrong = '';
+    [wrong, isRead] = [undefined, false];
+    visit++;
     main.replaceChildren(loading());
     scrollTo(0, 0);
     page = find(parts, query);

@@ -20,8 +20,11 @@ export const hostOf = (agent) => cluster.agents.get(agent)?.host ?? cluster.lost
 export const agentLink = (id) => link(to('agents', id), hostOf(id) ?? id);
 /** @param {string} id */
 export const frameworkLink = (id) => link(to('frameworks', id), cluster.frameworks.get(id)?.framework_info.name || id);
-/** The name without the prefix that Chronos adds. @param {Task} task */
-const nameOf = (task) => (task.name || task.id).replace(/^ChronosTask:/, '');
+/** Returns the name without the prefix that Chronos adds. The items of a batch job share a name, and get their index. @param {Task} task */
+function nameOf({id, name}) {
+  const [, job, index] = /^(batch-\d+)-(\d+)\.\d+\.\d+$/.exec(id) ?? [];
+  return job && job === name ? `${job}_${index}` : (name || id).replace(/^ChronosTask:/, '');
+}
 /** @param {Task} task */
 export const taskLink = (task) => link(to('tasks', task.framework, task.id), nameOf(task));
 
@@ -32,14 +35,14 @@ const sandbox = (task) => to('agents', task.agent, 'frameworks', task.framework,
 const health = ({healthy}) => healthy === undefined ? '' : healthy ? badge('healthy', 'good') : badge('unhealthy', 'bad');
 
 /** @param {Task} task */
-export const taskText = (task) => [task.name, task.id, stateName(task.state), task.framework, cluster.frameworks.get(task.framework)?.framework_info.name,
+export const taskText = (task) => [nameOf(task), task.name, task.id, stateName(task.state), task.framework, cluster.frameworks.get(task.framework)?.framework_info.name,
   hostOf(task.agent), task.agent].join(' ');
 
 /** @param {string} title @param {Task[]} rows @param {any} empty @param {() => void} changed @param {boolean} [over] the tasks have ended */
 export const taskTable = (title, rows, empty, changed, over) => table({
   title, rows, empty, changed, text: taskText,
   columns: [
-    {title: 'Task', cell: taskLink, by: (task) => task.name},
+    {title: 'Task', cell: taskLink, by: nameOf},
     {title: 'State', cell: (task) => h('span', {class: 'states'}, stateBadge(task.state), !isOver(task.state) && task.healthy === false && health(task)), by: (task) => stateName(task.state)},
     {title: 'Framework', wide: true, cell: (task) => frameworkLink(task.framework), by: (task) => cluster.frameworks.get(task.framework)?.framework_info.name},
     {title: 'Host', wide: true, cell: (task) => agentLink(task.agent), by: (task) => hostOf(task.agent)},
@@ -120,7 +123,7 @@ export function oneTask(framework, id) {
   const label = (/** @type {string} */ key) => more?.labels?.find((/** @type {any} */ one) => one.key === key)?.value;
   const usage = usageOf(framework, id);
   return {
-    title: 'Task',
+    title: 'Task', gradual: true,
     async read() {
       [more] = await Promise.all([readTask(framework, id), reasons.read(), usage.read()]);
     },

@@ -3,6 +3,7 @@
 package login
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"path"
@@ -24,7 +25,9 @@ type Server struct {
 	// Provider is nil if the cluster has only credentials.
 	Provider *openid.Provider
 	Leads    handler.Precondition
-	Log      zerolog.Logger
+	// Masters returns the addresses of all masters, as far as they are known.
+	Masters func(context.Context) []string
+	Log     zerolog.Logger
 }
 
 // ServeSession handles /session, with which users of the web UI log in and out.
@@ -33,6 +36,12 @@ func (s *Server) ServeSession(w http.ResponseWriter, r *http.Request) {
 	case "provider", "callback", "token":
 		w.Header().Set("Cache-Control", "no-store")
 		s.providerSession(w, r, action)
+		return
+	case "leader":
+		s.serveLeads(w, r)
+		return
+	case "masters":
+		s.serveMasters(w, r)
 		return
 	}
 	if !web.Allow(w, r, http.MethodGet, http.MethodPost, http.MethodDelete) {
@@ -76,10 +85,14 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 		web.Refuse(http.StatusNotFound, "This cluster requires no login").Send(w)
 		return
 	}
-	var given struct{ Principal, Secret, Code string }
-	const longest = 16 << 10
+	var given struct{ Principal, Secret, Code, Handover string }
+	const longest = 64 << 10 // A handover can contain hundreds of groups.
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, longest)).Decode(&given); err != nil {
 		web.BadRequest("Expecting JSON with 'principal' and 'secret', or 'code'").Send(w)
+		return
+	}
+	if given.Handover != "" {
+		s.takeOver(w, r, given.Handover)
 		return
 	}
 	var who access.Principal

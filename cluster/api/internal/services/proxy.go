@@ -42,7 +42,7 @@ func (d *Directory) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		to = all[place]
 	} else if mayUse(access.Rights(r), name, to.Kind) { // Other users must not learn whether it exists.
 		text := "There is no service '" + name + "'. A service is a connected framework whose principal is in --service_principals of the masters"
-		web.Refuse(http.StatusNotFound, text).Send(w)
+		web.Refuse(http.StatusNotFound, text).WithCode(codeNoService).Send(w)
 		return
 	}
 	path, _ := url.PathUnescape(rest) // splitServicePath has validated it
@@ -54,6 +54,9 @@ func (d *Directory) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	d.forward(w, r, to, rest)
 }
+
+// codeNoService distinguishes a disconnected service from an object that the service doesn't have.
+const codeNoService = "no_service"
 
 // splitServicePath returns the name of the service and the escaped path of its API.
 func splitServicePath(from *url.URL) (name, rest string, err error) {

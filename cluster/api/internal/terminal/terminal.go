@@ -214,7 +214,12 @@ func (s *Server) run(ctx context.Context, cancel context.CancelCauseFunc, socket
 		LaunchNestedContainerSession: &agentv1.Call_LaunchNestedContainerSession{
 			ContainerId: session, Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: size.window()},
 			Command: &mesos.CommandInfo{Shell: new(false), Value: &shell[0], Arguments: shell, Environment: &mesos.Environment{
-				Variables: []*mesos.Environment_Variable{{Name: new("TERM"), Value: new("xterm-256color")}}}},
+				Variables: []*mesos.Environment_Variable{
+					{Name: new("TERM"), Value: new("xterm-256color")},
+					// Browsers send UTF-8. In the C locale, Bash takes the bytes of other characters than ASCII for commands.
+					{Name: new("LC_CTYPE"), Value: new("C.UTF-8")},
+				},
+			}},
 		},
 	})
 	if err != nil {

@@ -2,12 +2,14 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -84,12 +86,13 @@ func serveUI(command *cobra.Command, handler http.Handler, page string) error {
 // leaderProxy passes requests to the master that leads at the moment. It doesn't add the command's credential, because other users of this
 // machine can connect to the proxy.
 func leaderProxy(ctx context.Context, leader cli.Endpoint, source election.Source) http.Handler {
-	var address atomic.Pointer[string]
-	address.Store(&leader.Address)
+	var current atomic.Pointer[leaderTerm]
+	current.Store(newLeaderTerm(ctx, leader.Address))
 	go func() {
 		for status := range source.Watch(ctx, zerolog.Nop()) {
-			if info := status.Leader; info != nil {
-				address.Store(new(net.JoinHostPort(info.GetHostname(), strconv.Itoa(int(info.GetPort())))))
+			address := net.JoinHostPort(status.Leader.GetHostname(), strconv.Itoa(int(status.Leader.GetPort())))
+			if status.Leader != nil && address != current.Load().address {
+				current.Swap(newLeaderTerm(ctx, address)).end()
 			}
 		}
 	}()
@@ -97,19 +100,44 @@ func leaderProxy(ctx context.Context, leader cli.Endpoint, source election.Sourc
 	if withCredential, ok := transport.(interface{ Unwrap() http.RoundTripper }); ok {
 		transport = withCredential.Unwrap()
 	}
-	return &httputil.ReverseProxy{
+	proxy := &httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			// The browser's Host is kept, because the master compares it with Origin. X-Forwarded-Proto makes the master set cookies that
 			// the browser accepts without TLS.
-			r.Out.URL.Scheme, r.Out.URL.Host = leader.Scheme, *address.Load()
+			r.Out.URL.Scheme, r.Out.URL.Host = leader.Scheme, current.Load().address
 			r.Out.Header.Set("X-Forwarded-Proto", "http")
 			reverseproxy.LimitBody(r.Out)
+		},
+		ModifyResponse: func(response *http.Response) error {
+			if strings.HasPrefix(response.Header.Get("Location"), "//") { // The browser can't reach the master at this address.
+				return errors.New("another master leads now")
+			}
+			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			http.Error(w, "The leading master is unreachable: "+err.Error(), http.StatusBadGateway)
 		},
 	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		defer context.AfterFunc(current.Load().ctx, cancel)()
+		proxy.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// leaderTerm is the time during which a master leads. Its end aborts the requests to this master, whose host may never close their
+// connections.
+type leaderTerm struct {
+	address string
+	ctx     context.Context
+	end     context.CancelFunc
+}
+
+func newLeaderTerm(ctx context.Context, address string) *leaderTerm {
+	ctx, end := context.WithCancel(ctx)
+	return &leaderTerm{address, ctx, end}
 }
 
 func newRelayCommand() *cobra.Command {

@@ -76,10 +76,30 @@ func (h handlers) submit(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// maxUnfolded limits the size of a response.
+const maxUnfolded = 100_000
+
+// show returns a job. With unfold=N, it includes up to N of the items that the queue doesn't store.
 func (h handlers) show(w http.ResponseWriter, r *http.Request) {
-	if id, ok := jobID(w, r.PathValue("id")); ok {
-		answer[*pb.Status](h, w, r, &pb.FindJob{Id: id, WithItems: r.URL.Query().Get("items") == "true"})
+	query := r.URL.Query()
+	limit, err := strconv.ParseUint(cmp.Or(query.Get("unfold"), "0"), 10, 31)
+	if err != nil {
+		sendError(w, web.BadRequest("invalid parameter unfold=%.40q: expected a number", query.Get("unfold")))
+		return
 	}
+	id, ok := jobID(w, r.PathValue("id"))
+	if !ok {
+		return
+	}
+	status, ok := gateway.Ask[*pb.Status](h.API, w, r, &pb.FindJob{Id: id, WithItems: limit > 0 || query.Get("items") == "true"})
+	if !ok {
+		return
+	}
+	if limit > 0 {
+		status = proto.CloneOf(status) // Sent messages must not change.
+		status.Unfold(min(int(limit), maxUnfolded))
+	}
+	send(w, r, status)
 }
 
 func (h handlers) change(w http.ResponseWriter, r *http.Request) {
@@ -104,10 +124,12 @@ func jobID(w http.ResponseWriter, digits string) (uint32, bool) {
 }
 
 func answer[Answer proto.Message](h handlers, w http.ResponseWriter, r *http.Request, call proto.Message) {
-	found, ok := gateway.Ask[Answer](h.API, w, r, call)
-	if !ok {
-		return
+	if found, ok := gateway.Ask[Answer](h.API, w, r, call); ok {
+		send(w, r, found)
 	}
+}
+
+func send(w http.ResponseWriter, r *http.Request, found proto.Message) {
 	body, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(found)
 	if err != nil {
 		sendError(w, web.Refuse(http.StatusInternalServerError, err.Error()))
