@@ -76,7 +76,7 @@ func TestCommandsInTheDocs(t *testing.T) {
 // packaged contains the pages for hosts with the installed package or before its installation, with the services that
 // are already running there.
 var packaged = map[string]string{
-	"batch":   imageArchives + services() + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
+	"batch":   imageArchives + services() + startQueue + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
 	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"ci":      shopProject + services("marathon", "chronos") + firstInvitation,
 	"deploy": shopProject + services("marathon") + `sed -i /report:/d compose.yaml; troupe apply compose.yaml
@@ -98,7 +98,7 @@ var packaged = map[string]string{
 	"network":        imageArchives + services("marathon"),
 	"operating":      services("marathon"),
 	"recovery":       services(),
-	"slurm":          services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
+	"slurm":          services() + startQueue,
 	"teams": imageArchives + services("marathon") +
 		`echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml
 		troupe token create ci --deployer=/shop > ci.credential; troupe apply --credential=ci.credential shop.yaml`,
@@ -119,6 +119,8 @@ func services(more ...string) string {
 	}
 	return script
 }
+
+const startQueue = "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done\n"
 
 // imageArchives provides the images that pages name. Each one serves HTTP at the port of the original.
 const imageArchives = `mkdir -p /etc/troupe /srv/images /srv/image/bin

@@ -110,6 +110,7 @@ func TestReferenceIsGenerated(t *testing.T) {
 		t.Fatal(err)
 	}
 	generated := map[string]string{}
+	var others [refused + 1][]string
 	for _, row := range optionTable {
 		var names []string
 		commands := map[string][]string{}
@@ -127,11 +128,14 @@ func TestReferenceIsGenerated(t *testing.T) {
 				cell += " (" + strings.Join(commands[name], ", ") + ")"
 			}
 		}
-		heading := []string{"| honored options | subject |", "| ignored options | reason |", "| refused options | reason |"}[row.class]
-		generated[heading] += fmt.Sprintf("|%s | %s |\n", cell, regexp.MustCompile(`--[a-z-]+`).ReplaceAllStringFunc(row.note, func(name string) string {
-			return map[bool]string{true: name, false: "`" + name + "`"}[strings.Contains(row.note, "`")]
-		}))
+		if row.class == honored {
+			generated["| honored options | subject |"] += fmt.Sprintf("|%s | %s |\n", cell, row.note)
+		} else { // The commands print the reason.
+			others[row.class] = append(others[row.class], strings.TrimSpace(cell))
+		}
 	}
+	generated["| treatment | options |"] = fmt.Sprintf("| ignored | %s |\n| refused | %s |\n",
+		strings.Join(others[ignored], " "), strings.Join(others[refused], " "))
 	for _, p := range programs()[len(submitCommands):] {
 		set, cell := pflag.NewFlagSet("", pflag.ContinueOnError), ""
 		p.define(set)
