@@ -1,6 +1,7 @@
 package named
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ const (
 	gracePeriod = 30 * time.Second
 	// failurePause is the number of seconds without launches after a host has failed to start.
 	failurePause = 5
+	// readyPatience is the number of seconds between two warnings that no current host is ready.
+	readyPatience = 60
 )
 
 // scheduler keeps hosts running, replaces outdated ones, and is the default store.
@@ -43,9 +46,9 @@ type scheduler struct {
 
 	hosts  ordered.Map[string, *shards.Host] // by task
 	ledger ledger.Ledger
-	// pause is the number of seconds until the next launch.
-	pause      int
-	suppressed bool
+	// pause is the number of seconds until the next launch, and waited the number since a current host was last ready.
+	pause, waited int
+	suppressed    bool
 	// subscribed means that this run has its framework's ID, without which it can't connect to the hosts.
 	subscribed bool
 }
@@ -217,29 +220,34 @@ func (p *scheduler) tick(s *framework.Session) {
 			s.Revive()
 		}
 	}
-	if isReady {
-		p.stopOne(s, len(agents) > int(p.settings.Hosts))
+	if p.waited++; isReady {
+		p.waited = 0
+	} else if p.waited%readyPatience == 0 {
+		s.Log().Warn().Int("starting", len(agents)).Int("former", p.hosts.Len()-len(agents)).
+			Msg("no host of this build is ready; it needs an agent with free resources, in addition to those of former hosts, and the store")
 	}
+	p.stopOne(s, isReady, len(agents) > int(p.settings.Hosts))
 	s.After(time.Second, &shards.TickDue{})
 }
 
-// stopOne kills an outdated host, or else a surplus one, unless another one is still handing its shards over.
-func (p *scheduler) stopOne(s *framework.Session, hasSurplus bool) {
+// stopOne kills an outdated host, or else a surplus one, unless another one is still handing its shards over. A host that serves stays
+// until it has a successor.
+func (p *scheduler) stopOne(s *framework.Session, hasSuccessor, hasSurplus bool) {
 	var outdated, newest *shards.Host
 	for host := range p.hosts.Values() {
-		if host.Killed {
+		switch {
+		case host.Killed:
 			return
-		}
-		if newest = host; host.Revision != p.settings.Revision {
+		case host.Ready && !hasSuccessor:
+		case host.Revision != p.settings.Revision:
 			outdated = host
+		case hasSurplus:
+			newest = host
 		}
 	}
-	if outdated == nil && hasSurplus {
-		outdated = newest
-	}
-	if outdated != nil {
-		outdated.Killed = true
-		p.store(s, outdated)
-		s.Kill(outdated.TaskId)
+	if host := cmp.Or(outdated, newest); host != nil {
+		host.Killed = true
+		p.store(s, host)
+		s.Kill(host.TaskId)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/replay/replaytest"
 	"github.com/troupe-project/troupe/actors/sdk/named"
 	"github.com/troupe-project/troupe/actors/simulation"
@@ -117,6 +118,38 @@ func TestHandoversFailNoRequest(t *testing.T) {
 		})
 	}
 }
+
+// The hosts of the second build never reach the store, and occupy the room that those of the third build need.
+func TestBrokenBuildReplacesNoHost(t *testing.T) {
+	w := create(t, app, withoutFaults(1, 2))
+	deploy := func(connection func() actors.Actor) {
+		w.build()
+		w.deployment.Task.Resources, w.connection = framework.MustParse("cpus:10;mem:64").Protos(), connection
+		w.scheduler.Restart()
+	}
+	var first, second []*simulation.Node
+	working := w.connection
+	w.World.After(10*time.Second, func() {
+		first = w.hosts()
+		deploy(func() actors.Actor { return deaf{} })
+	})
+	w.World.After(40*time.Second, func() {
+		if second = w.hosts(); len(second) != 4 || !slices.Equal(first, second[:2]) {
+			t.Errorf("%d hosts; expected the two former ones and two new ones", len(second))
+		}
+		deploy(working)
+	})
+	if err := w.run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if len(w.hosts()) != 2 || slices.ContainsFunc(second, (*simulation.Node).Running) {
+		t.Errorf("%d hosts; expected only two of the third build", len(w.hosts()))
+	}
+}
+
+type deaf struct{}
+
+func (deaf) Receive(actors.Context, actors.Message) {}
 
 // Every request succeeds that begins 15 seconds after the loss, and is confirmed before the run ends 20 seconds after it.
 func TestLostHost(t *testing.T) {
