@@ -106,7 +106,7 @@ func TestWebUIFollowsLeader(t *testing.T) {
 	b.press("Log out")
 	b.awaitText("User name")
 	b.must("Page.navigate", map[string]any{"url": "https://" + former.address + "/#/roles"}, nil)
-	b.await("the leader asks for a login", fmt.Sprintf("location.host === %q && document.body.innerText.includes('User name')", leader.address))
+	b.await("the leader asks for a login", fmt.Sprintf("location.host === %q && document.body?.innerText.includes('User name')", leader.address))
 
 	// Without any master, the page says that its states are old.
 	b.logIn("ops", "secret")

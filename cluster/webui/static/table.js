@@ -8,6 +8,9 @@ import {place, remember} from './shell.js';
 /** The initial number of rows, because more would slow down the browser. */
 const rowsAtFirst = 100;
 
+/** The number of columns that fit on a phone. With more, each row becomes a paragraph there, so that nothing is left out. */
+const narrowColumns = 3;
+
 /** The number of rows that the user has requested, by table. @type {Map<string, number>} */
 const asked = new Map();
 
@@ -35,7 +38,7 @@ const hasContent = (cell) => Array.isArray(cell) ? cell.some(hasContent) : cell 
  * first: the initial number of rows; section: returns the same text for consecutive rows that have a title, unless the user sorts
  * them; above: is shown before the rows; stacked: on narrow screens, each row is a paragraph
  */
-export function table({title, columns: allColumns, rows, text, empty, changed, actions, first: atFirst = rowsAtFirst, section, sectionTitle, above, stacked}) {
+export function table({title, columns: allColumns, rows, text, empty, changed, actions, first: atFirst = rowsAtFirst, section, sectionTitle, above}) {
   const awaited = rows.length === 0 && empty === undefined;
   const name = title.toLowerCase().replaceAll(' ', '-');
   const {parts, query} = place();
@@ -54,8 +57,9 @@ export function table({title, columns: allColumns, rows, text, empty, changed, a
   const visible = found.slice(0, shown);
   const cells = new Map(allColumns.map((column) => [column, visible.map(column.cell)]));
   const columns = allColumns.filter((column) => cells.get(column)?.some(hasContent));
+  const stacked = columns.length > narrowColumns;
   const sections = section && !by ? Map.groupBy(visible.keys(), (i) => section(visible[i])) : new Map([['', [...visible.keys()]]]);
-  const kind = (/** @type {Column<R>} */ c) => [c.number && 'number', c.wide && 'wide'].filter(Boolean).join(' ') || undefined;
+  const kind = (/** @type {Column<R>} */ c) => c.number && 'number';
   const head = (/** @type {Column<R>} */ c) => {
     const sorted = order.slice(backwards ? 1 : 0) === c.title;
     // The first click sorts numbers in descending order and texts in ascending order, and the third one restores the original order.
