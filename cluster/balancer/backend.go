@@ -197,6 +197,8 @@ type backendConnection struct {
 	raw     syscall.RawConn
 	// repeatableAt is set while a request waits for its response, and another instance of this site may get it instead.
 	repeatableAt atomic.Pointer[siteKey]
+	// exclusive means that it ends when the instance leaves the routes.
+	exclusive atomic.Bool
 }
 
 // Close implements net.Conn.
@@ -219,7 +221,7 @@ func (c *backendConnection) silence() (length time.Duration) {
 
 var errSilent = errors.New("its host doesn't acknowledge data")
 
-// closeSilent closes idle connections, and those to lost hosts, until ctx ends.
+// closeSilent closes idle connections, and those to lost hosts or former primaries, until ctx ends.
 func (p *Proxy) closeSilent(ctx context.Context) {
 	for interval := silenceTimeout; sleep.UntilNext(ctx, interval); {
 		interval = silenceTimeout // A connection that doesn't exist yet can't be silent earlier.
@@ -233,7 +235,9 @@ func (p *Proxy) closeSilent(ctx context.Context) {
 		for key := range p.connections.Range {
 			interval = silenceTimeout / 4
 			conn := key.(*backendConnection)
-			if length := conn.silence(); length >= silenceTimeout {
+			if conn.exclusive.Load() && conn.backend.retired.Load() {
+				conn.abort()
+			} else if length := conn.silence(); length >= silenceTimeout {
 				silent[conn] = length
 				conn.backend.markDown(errSilent)
 			}

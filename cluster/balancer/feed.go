@@ -28,7 +28,7 @@ import (
 type Consumer interface {
 	// Use replaces the routes, which are by app ID, and the thumbprint for ACME challenges. It must not change them.
 	Use(routes map[string]*pb.Route, thumbprint string)
-	// Report sets the fields Busy, Down, Failing, Limited, Idle, Waiting, Traffic, Recovered and Balancer.Haproxy of the next request.
+	// Report sets the fields Busy, Down, Failing, Limited, Idle, Waiting, Traffic, Recovered and Balancer of the next request.
 	Report(*pb.FetchRoutes)
 }
 
@@ -217,6 +217,12 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	slices.Sort(query["traffic"])
 	if report.Balancer.GetHaproxy() {
 		query.Set("haproxy", "true")
+	}
+	for _, port := range report.Balancer.GetTcpPorts() {
+		query.Add("tcp_port", strconv.Itoa(int(port)))
+	}
+	for _, port := range report.Balancer.GetOccupiedPorts() {
+		query.Add("occupied_port", strconv.Itoa(int(port)))
 	}
 	if ports := f.ports.Load(); ports != nil {
 		query.Set("http_port", strconv.Itoa(ports[0]))

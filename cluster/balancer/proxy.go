@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,13 +66,14 @@ type table struct {
 	router     pb.Router[*site]
 	sites      map[siteKey]*site
 	sources    map[string]pb.Domain_Source // by domain
+	ports      map[int32]*site
 	thumbprint string
 	replaced   chan struct{} // closed when the next table has been published
 }
 
 type siteKey struct{ name, path string }
 
-// site is a domain or a path with its instances.
+// site is a domain, a path or a TCP port with its instances.
 type site struct {
 	siteKey
 	route *pb.Route
@@ -111,10 +113,16 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 	defer p.mu.Unlock()
 	former := p.table.Load()
 	next := &table{sites: make(map[siteKey]*site, len(former.sites)), sources: make(map[string]pb.Domain_Source, len(former.sources)), thumbprint: thumbprint}
+	next.ports = map[int32]*site{}
 	used := make(map[*backend]bool, len(p.backends))
 	for id, route := range routes {
 		app := p.metrics.of(id, route)
 		for _, domain := range domainsOf(route) {
+			if domain.Tcp == nil && slices.Contains(route.TcpDomains, domain) { // It only needs its certificate.
+				next.sources[domain.Name] = domain.Source
+				next.router.AddName(domain.Name)
+				continue
+			}
 			key := siteKey{domain.Name, domain.Path}
 			one := former.sites[key]
 			if one == nil || one.route != route {
@@ -127,7 +135,11 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 				used[m.backend] = true
 				m.retired.Store(false)
 			}
-			next.sites[key], next.sources[domain.Name] = one, domain.Source
+			if next.sites[key] = one; domain.Tcp != nil {
+				next.ports[domain.Tcp.Port] = one
+				continue
+			}
+			next.sources[domain.Name] = domain.Source
 			next.router.Add(domain.Name, domain.Path, one)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"html"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -155,20 +154,8 @@ func (x *exchange) tunnel(response *http.Response) {
 	if buffered.WriteString("\r\n"); buffered.Flush() != nil {
 		return
 	}
-	ended := make(chan error, 2)
-	pass := func(to net.Conn, from io.Reader) {
-		_, err := io.Copy(to, from)
-		if half, can := to.(interface{ CloseWrite() error }); can && err == nil {
-			err = half.CloseWrite()
-		}
-		ended <- err
-	}
 	early, _ := buffered.Peek(buffered.Reader.Buffered())
-	go pass(x.conn, io.MultiReader(bytes.NewReader(early), client))
-	go pass(client, x.conn.reader)
-	if <-ended == nil {
-		<-ended
-	}
+	join(client, io.MultiReader(bytes.NewReader(early), client), x.conn, x.conn.reader)
 }
 
 // sendFailure responds to a request that no instance has answered. The text reveals no address.

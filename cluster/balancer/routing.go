@@ -10,7 +10,7 @@ import (
 )
 
 func domainsOf(route *pb.Route) []*pb.Domain {
-	return slices.Concat(route.Domains, route.ExtendedDomains)
+	return slices.Concat(route.Domains, route.ExtendedDomains, route.TcpDomains)
 }
 
 // admit returns the rules that a request passes. If it passes none, admit responds.

@@ -24,6 +24,10 @@ type Server struct {
 	// Listen opens the ports for HTTP and HTTPS. It is called when the routes are known, because clients try another
 	// host only if they can't connect.
 	Listen func() (plain, secure *net.TCPListener, err error)
+	// ListenTCP opens a TCP port of an app.
+	ListenTCP func(port uint16) (*net.TCPListener, error)
+	// KeepOnly receives all listeners that are in use, after the start and before one is closed; optional.
+	KeepOnly func([]*net.TCPListener)
 	// OnDemand delays Listen until an app has a domain.
 	OnDemand bool
 	// Stats serves /metrics and /health; optional.
@@ -67,7 +71,8 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		background.Go(func() { p.accessLog.run(following) })
 	}
-	known := s.Feed.Start(following, &background, p, s.OnDemand)
+	tcp := &tcpPorts{Proxy: p, server: s, clients: clients}
+	known := s.Feed.Start(following, &background, tcp, s.OnDemand)
 	background.Go(func() { s.Feed.keepPasswords(following, s.Feed.routesChanged) })
 	background.Go(func() { p.closeSilent(following) })
 	background.Go(func() { p.countServed(following, &s.Feed.served) })
@@ -100,6 +105,7 @@ func (s *Server) Run(ctx context.Context) error {
 	var accepting sync.WaitGroup
 	accepting.Go(func() { failed <- server.Serve(limitedListener{plain, clients}) })
 	accepting.Go(func() { failed <- server.ServeTLS(limitedListener{secure, clients}, "", "") })
+	tcp.start(following, plain, secure)
 	close(open)
 	s.Feed.SetPorts(plainPort, securePort)
 	s.Log.Info().Stringer("http", plain.Addr()).Stringer("https", secure.Addr()).Msg("balancer started")
@@ -109,11 +115,11 @@ func (s *Server) Run(ctx context.Context) error {
 		err = ctx.Err()
 	}
 	p.stopping.Store(true)
-	s.drain(clients, plain, secure)
+	s.drain(clients, tcp.stop()...)
 	accepting.Wait()
 	last, cancel := context.WithTimeout(following, lastTimeout)
 	defer cancel()
-	if server.Shutdown(last) != nil {
+	if server.Shutdown(last) != nil || !tcp.await(last) {
 		clients.abort()
 		server.Close()
 	}

@@ -39,9 +39,6 @@ const (
 	combineTime = 100 * time.Millisecond
 )
 
-// webPorts are the ports of load balancers whose state the agent reports.
-var webPorts = []uint16{80, 443}
-
 // Guard maintains the packet filters in the network namespaces of an agent's containers. They separate confined containers
 // from other groups, and close private ports to clients outside the cluster. guardpolicy.go contains the rules.
 //
@@ -229,7 +226,7 @@ func (g *Guard) readHost() error {
 		return fmt.Errorf("read the addresses of the host: %w", err)
 	}
 	current.hasFirewall, err = firewall.RejectsIncoming()
-	if closed, err := firewall.ClosedPorts(current.entrances, webPorts...); err == nil {
+	if closed, err := firewall.ClosedPorts(current.entrances, balancerPorts("/proc/net/tcp", "/proc/net/tcp6")...); err == nil {
 		current.closedWebPorts = closed
 		current.machine, _ = os.Hostname() // Without a name, the ports aren't reported.
 	}

@@ -997,7 +997,7 @@ type Route struct {
 	Canary string `protobuf:"bytes,4,opt,name=canary" json:"canary,omitempty"`
 	// A balancer has reported that nearly all requests fail, and none has reported a recovery.
 	Failing bool `protobuf:"varint,5,opt,name=failing" json:"failing,omitempty"`
-	// The TCP ports, whose names have the form :8883, and the domains that only provide their certificate.
+	// The TCP ports, whose names have the form "port 8883", and the domains that only provide their certificate.
 	TcpDomains []*Domain `protobuf:"bytes,30,rep,name=tcp_domains,json=tcpDomains" json:"tcp_domains,omitempty"`
 	// Autoscale.idle_seconds. Unless it is 0, requests wait while the route has no instance for them.
 	IdleSeconds int32 `protobuf:"varint,40,opt,name=idle_seconds,json=idleSeconds" json:"idle_seconds,omitempty"`

@@ -267,6 +267,7 @@ func (m *Marathon) check(p *refusal.Problems, changes []definition.Change, group
 	m.volumeView().CheckSingleWriters(p, changes)
 	m.checkMemberNames(p, changes)
 	m.checkDomains(p, changes)
+	m.checkPortConflicts(p, changes)
 	p.At = ""
 	checkSuccessors(p, changes)
 	m.checkDependencies(p, changes, groups)

@@ -126,7 +126,7 @@ func (a *app) serving(domain ingress.Domain) []*instance {
 	var ready, likely []*instance
 	for _, i := range a.instances {
 		switch {
-		case i.backend(domain) == "":
+		case i.backend(domain) == "", domain.IsTCP() && !i.hasAppName():
 		case i.ready():
 			ready = append(ready, i)
 		case i.passesChecks() && !i.record.GetKilling() && (i.runs() || i.isUnreachable()):
@@ -214,7 +214,7 @@ func (c domainClaims) rival(id string, spec ingress.Domain) string {
 func (m *Marathon) checkDomains(p *refusal.Problems, changes []definition.Change) {
 	changed, hasDomains := map[string]bool{}, false
 	for _, c := range changes {
-		changed[c.ID], hasDomains = true, hasDomains || c.After.GetLabels()[pb.DomainLabel] != ""
+		changed[c.ID], hasDomains = true, hasDomains || len(ingress.DomainsOf(c.After)) > 0
 		for _, id := range c.Predecessors() {
 			changed[id] = changed[id] || m.rights().Level(id) >= rights.Deployer
 		}
@@ -239,14 +239,20 @@ func (m *Marathon) checkDomains(p *refusal.Problems, changes []definition.Change
 			at := "/labels/" + pb.DomainLabel
 			if spec.Redirect {
 				at = "/labels/" + pb.RedirectLabel
+			} else if spec.IsTCP() {
+				at = "/tcp"
 			}
 			switch owner, rival := claims.paths[spec.Key()], claims.rival(c.ID, spec); {
 			case spec.Invalid() != "":
 				p.Add(at, "%s", spec.Invalid())
 			case owner == c.ID:
 				p.Add(at, "%s is listed more than once", spec.Key())
+			case owner != "" && spec.IsTCP():
+				p.Add(at, "%s already belongs to %s; choose another port, or remove it there first", spec.Name, m.describeOwner(owner))
 			case owner != "":
 				p.Add(at, "%s already belongs to %s; choose another domain, or remove it there first", spec.Key(), m.describeOwner(owner))
+			case spec.IsTCP():
+				m.checkTCPPort(p, c.After, spec, specs)
 			case rival != "":
 				p.Add(at, "%s overlaps with a domain of %s; only apps of one group can share a domain", spec.Key(), m.describeOwner(rival))
 			case spec.IsWildcard() && c.After.Labels[pb.CertificateLabel] == "" && !strings.HasSuffix(spec.Name, ".localhost"):
@@ -290,7 +296,9 @@ func checkDomainPort(p *refusal.Problems, definition *pb.App, spec ingress.Domai
 	}
 	const at = "/labels/" + pb.DomainLabel
 	switch _, _, found := portOfDomain(spec, definition); {
-	case found:
+	case found, spec.CertificateFor != 0:
+	case spec.Port == "" && len(definition.Tcp) > 0:
+		p.Add(at, "%s has no use, because the app has neither a port for HTTP nor tls: true in tcp; add one of these", spec.Name)
 	case spec.Port == "":
 		p.Add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port or, in a Compose file, expose", spec.Name)
 	default:
@@ -304,8 +312,10 @@ func checkRoutingLabels(p *refusal.Problems, definition *pb.App, specs []ingress
 		var err error
 		switch {
 		case value == "":
-		case len(specs) == 0:
+		case len(specs) == 0, label != pb.AllowLabel && specs[0].IsTCP():
 			p.Add(at, "requires the label %s", pb.DomainLabel)
+		case label == pb.PasswordLabel && !slices.ContainsFunc(specs, ingress.Domain.IsHTTP):
+			p.Add(at, "protects only HTTP; to limit the clients of a TCP port, use %s", pb.AllowLabel)
 		case label == pb.CertificateLabel, label == pb.PasswordLabel:
 			err = secrets.CheckScope(value, appid.Parent(definition.GetId()), definition.GetConfined())
 		case label == pb.AllowLabel:

@@ -21,13 +21,14 @@ import (
 // those that no app of the group has afterwards.
 
 type gift struct {
-	// name is stored, and shown in messages: "port 2222/tcp", "service port 22" or "network /proxy".
+	// name is stored, and shown in messages: "port 2222/tcp", "service port 22", "balancer port 8883" or "network /proxy".
 	name string
 	// address is that of a port which isn't published on all addresses.
 	address string
 	// path is its place in the definition.
 	path                  string
 	hostPort, servicePort int32
+	isBalanced            bool
 }
 
 func (g gift) String() string { return g.name + values.IfText(g.address != "", " at "+g.address) }
@@ -48,6 +49,9 @@ func (m *Marathon) giftsIn(def *pb.App) (all []gift) {
 				all = append(all, gift{name: fmt.Sprintf("port %d/%s", port, protocol), address: mapping.GetHostIp(), path: at, hostPort: port})
 			}
 		}
+	}
+	for i, port := range def.GetTcp() {
+		all = append(all, gift{name: fmt.Sprint("balancer port ", port.GetPort()), path: fmt.Sprintf("/tcp(%d)/port", i), isBalanced: true})
 	}
 	for _, one := range claimsOf(def) { // HAProxy listens on a service port, and one such as 22 can belong to a service of its host.
 		if port := int32(one.port); port != 0 && (port < m.config.FirstPort || port > m.config.LastPort) {
@@ -149,6 +153,8 @@ func (m *Marathon) checkFixedPorts(p *refusal.Problems, c definition.Change) {
 		isAllowed := func() bool { return !m.rights().Confines(appid.Parent(c.ID)) || m.groupHas(c.ID, one) }
 		switch {
 		case isKept:
+		case one.isBalanced && !isAllowed():
+			p.Add(one.path, "the %s doesn't belong to %s; ask an admin of / to apply this once", one, appid.Parent(c.ID))
 		case one.servicePort != 0 && !isAllowed():
 			p.Add(one.path, "the %s doesn't belong to %s; use one from %d to %d, or ask an admin of / to apply this once",
 				one, appid.Parent(c.ID), m.config.FirstPort, m.config.LastPort)

@@ -45,6 +45,9 @@ func (m *Marathon) domainsOf(s *framework.Session, a *app, describe func(id stri
 
 // differenceInHAProxy returns why HAProxy doesn't serve a domain as the app defines it; empty if it does.
 func (m *Marathon) differenceInHAProxy(def *pb.App, status *pb.DomainStatus) string {
+	if len(status.Routes) > 0 && status.Routes[0].Tcp != nil {
+		return "which doesn't open the ports in the field tcp"
+	}
 	if def.IsProtected() {
 		return "which serves no app with " + pb.PasswordLabel + " or " + pb.AllowLabel
 	}
@@ -75,7 +78,7 @@ func (m *Marathon) differenceInHAProxy(def *pb.App, status *pb.DomainStatus) str
 // unless they have the same port and path, because HAProxy applies a path to all names of a port.
 func adviceForHAProxy(def *pb.App) string {
 	specs := ingress.DomainsOf(def)
-	if len(specs) == 0 || def.IsProtected() {
+	if len(specs) == 0 || def.IsProtected() || len(def.Tcp) > 0 {
 		return ""
 	}
 	first := specs[0]

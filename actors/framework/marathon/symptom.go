@@ -323,6 +323,7 @@ const requestsFailing = "requests_failing"
 var unservedCauses = []string{
 	ingress.RequestsLimited, notInHAProxy, requestsFailing, ingress.InstanceFailing,
 	"domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received",
+	"port_occupied", "port_unopened",
 }
 
 // unservedDomains reports one domain of each app whose requests have failed for some time.

@@ -35,7 +35,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 		allowed: `id cmd args user env instances cpus mem disk gpus constraints backoffSeconds backoffFactor maxLaunchDelaySeconds
 			container healthChecks dependencies portDefinitions requirePorts networks upgradeStrategy labels acceptedResourceRoles role
 			killSelection unreachableStrategy taskKillGracePeriodSeconds tty version versionInfo readinessChecks check resourceLimits
-			secrets residency rules confined everyAgent autoscale members memberPolicy primary priority release executor fetch`,
+			secrets residency rules confined everyAgent autoscale members memberPolicy primary priority release tcp executor fetch`,
 		excluded: "executorResources pod ports uris ipAddress storeUrls",
 	},
 	"troupe.marathon.Artifact":         {allowed: "uri extract executable cache destPath"},
@@ -58,6 +58,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.Residency":        {allowed: "relaunchEscalationTimeoutSeconds taskLostBehavior"},
 	"troupe.marathon.ResourceLimits":   {allowed: "cpus mem"},
 	"troupe.marathon.ShellOrArguments": {allowed: "shell argv"},
+	"troupe.marathon.TcpPort":          {allowed: "port to portName tls proxy_protocol"},
 	"troupe.marathon.TcpCheck":         {allowed: "portIndex", excluded: "port endpoint"},
 	"troupe.marathon.UpgradeStrategy":  {allowed: "minimumHealthCapacity maximumOverCapacity canary maximumStarts"},
 	"troupe.marathon.Canary":           {allowed: "instances promoteAfterSeconds"},

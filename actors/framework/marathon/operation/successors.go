@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -47,8 +48,11 @@ func needsResourceOf(app, removed *pb.App) bool {
 	return takes
 }
 
-// routesOf returns the domains and redirects of an app with their paths, in the form in which Marathon compares them.
+// routesOf returns the TCP ports of an app, and its domains and redirects with their paths, in the form in which Marathon compares them.
 func routesOf(a *pb.App) (routes []string) {
+	for _, port := range a.GetTcp() {
+		routes = append(routes, fmt.Sprint("port ", port.GetPort()))
+	}
 	for _, label := range []string{pb.DomainLabel, pb.RedirectLabel} {
 		for _, item := range splitList(strings.ToLower(a.GetLabels()[label])) {
 			address, path, _ := strings.Cut(item, "/")

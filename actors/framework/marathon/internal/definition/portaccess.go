@@ -104,6 +104,11 @@ func GuardedPorts(a *pb.App) (indexes []int) {
 			indexes = append(indexes, index)
 		}
 	}
+	for _, port := range a.Tcp {
+		if index := DomainPort(a, TargetOf(port)); index >= 0 && a.Labels[pb.AllowLabel] != "" {
+			indexes = append(indexes, index)
+		}
+	}
 	return indexes
 }
 
@@ -117,13 +122,24 @@ func SplitDomain(item string) (name, port, path string) {
 	return strings.ToLower(name), port, path
 }
 
-// DomainPort returns the index in PortsOf of the port that a domain selects by its number or name, or else by an empty text; -1 if the
-// app lists no such port.
+// TargetOf returns the number or name of the instances' port to which a TCP port of the load balancers leads.
+func TargetOf(port *pb.TcpPort) string {
+	return cmp.Or(port.GetPortName(), strconv.Itoa(int(cmp.Or(port.GetTo(), port.GetPort()))))
+}
+
+// DomainPort returns the index in PortsOf of the port that a domain selects by its number or name; -1 if the app lists no such port. An
+// empty text selects the first one that the field tcp doesn't use.
 func DomainPort(a *pb.App, port string) int {
 	number, err := strconv.ParseUint(port, 10, 16)
 	isNumber, hasOwnAddress := err == nil && number > 0, a.Networks[0].GetMode() == ModeContainer
 	return slices.IndexFunc(PortsOf(a), func(p Port) bool {
-		matches := port == "" || p.Name == port || isNumber && p.Declared == int32(number)
+		isTarget := func(one *pb.TcpPort) bool {
+			return p.Name == TargetOf(one) || strconv.Itoa(int(p.Declared)) == TargetOf(one)
+		}
+		matches := p.Name == port || isNumber && p.Declared == int32(number)
+		if port == "" {
+			matches = !slices.ContainsFunc(a.Tcp, isTarget)
+		}
 		return matches && strings.Contains(cmp.Or(p.Protocol, "tcp"), "tcp") && (p.Published || hasOwnAddress)
 	})
 }

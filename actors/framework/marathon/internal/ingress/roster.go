@@ -224,7 +224,7 @@ func (g *Ingress) blockedPorts(b *pb.BalancerRecord, closed []int32) (blocked []
 	for name, d := range g.domains.All() {
 		port := b.HttpsPort
 		if d.certificate.source == pb.Domain_NONE {
-			port = plain
+			port = cmp.Or(d.tcp, plain)
 		}
 		if !isLocal(name) && slices.Contains(closed, port) && !slices.Contains(blocked, port) {
 			blocked = append(blocked, port)
@@ -232,6 +232,16 @@ func (g *Ingress) blockedPorts(b *pb.BalancerRecord, closed []int32) (blocked []
 	}
 	slices.Sort(blocked)
 	return blocked
+}
+
+// IsWebPort reports whether a known balancer serves HTTP or HTTPS at a port.
+func (g *Ingress) IsWebPort(port int32) bool {
+	for m := range g.roster.Values() {
+		if port != 0 && (m.record.HttpPort == port || m.record.HttpsPort == port) {
+			return true
+		}
+	}
+	return false
 }
 
 // forgetBalancers removes the balancers on a host that have a problem. A balancer that is still running is added again by its next

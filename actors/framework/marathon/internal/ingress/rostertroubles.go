@@ -144,7 +144,7 @@ func portList(ports []int32) string {
 // isReachable reports whether clients can reach any balancer that serves domains.
 func (g *Ingress) isReachable(now time.Time) bool {
 	for key, b := range g.balancers.All() {
-		if m := g.roster.Get(key); b.isServing(now) && (m == nil || m.record.BlockedSince == 0) {
+		if m := g.roster.Get(key); b.isServing(now) && (m == nil || !blocks(m.record, 0)) {
 			return true
 		}
 	}

@@ -107,6 +107,7 @@ type domain struct {
 	published   *pb.Domain                  // the source and certificate in the routes
 	number      uint64                      // of the change that added it
 	certificate certificate
+	tcp         int32 // Domain.TCP
 }
 
 func (d *domain) owner() string { return d.claims[0] }
@@ -291,7 +292,7 @@ func (g *Ingress) sendRoutes(s *framework.Session, out *journal.Journal, b *bala
 
 // Reroute marks an app whose domains or instances may have changed. definition is nil for a deleted app.
 func (g *Ingress) Reroute(id string, definition *pb.App) {
-	if g.routes.Has(id) || definition.GetLabels()[pb.DomainLabel] != "" {
+	if g.routes.Has(id) || definition.GetLabels()[pb.DomainLabel] != "" || len(definition.GetTcp()) > 0 {
 		g.dirty.Set(id, true)
 	}
 }
@@ -363,7 +364,7 @@ func (g *Ingress) claimDomains(id string, specs []claim) (affected []claim) {
 	for _, spec := range specs {
 		switch d := g.domains.Get(spec.Name); {
 		case d == nil:
-			g.domains.Set(spec.Name, &domain{claims: []string{id}})
+			g.domains.Set(spec.Name, &domain{claims: []string{id}, tcp: spec.TCP})
 		case !slices.Contains(d.claims, id):
 			d.claims = append(d.claims, id)
 		}
@@ -393,7 +394,9 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		if d.number == 0 {
 			d.number = g.number + 1
 		}
-		g.changed = d.certificate.use(g.sourceOf(spec.Name, d.secret)) || g.changed
+		if !spec.IsTCP() {
+			g.changed = d.certificate.use(g.sourceOf(spec.Name, d.secret)) || g.changed
+		}
 		if current := (&pb.Domain{Source: d.certificate.source, Certificate: d.certificate.stored.GetCertificate()}); !proto.Equal(current, d.published) {
 			d.published = current
 			for _, other := range d.claims {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
@@ -32,6 +33,9 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		d := g.domains.Get(spec.Name)
 		c := &d.certificate
 		status := &pb.DomainStatus{Name: spec.Name, Url: urlOf(spec.Name, c.source, g.serving(now)) + spec.Path}
+		if !spec.IsHTTP() {
+			status.Url = g.tcpURL(now, r, spec.Domain)
+		}
 		if rival := g.rival(id, spec.Domain); rival != "" {
 			if !spec.former {
 				status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + describe(rival), Advice: "Remove it from one of the apps."}}
@@ -41,6 +45,9 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 				statuses = append(statuses, status)
 			}
 			continue
+		}
+		if spec.IsTCP() && slices.ContainsFunc(r.specs, func(other claim) bool { return other.CertificateFor == spec.TCP }) {
+			continue // That domain has the status of the port.
 		}
 		statuses = append(statuses, status)
 		if c.stored.GetCertificate() != "" {
@@ -52,17 +59,20 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		served := &pb.Domain{Name: spec.Name, Redirect: spec.target} // the sum of its entries
 		for _, entry := range r.entries(spec.Domain) {
 			served.Backends, served.Denied = append(served.Backends, entry.Backends...), entry.Denied
-			served.Versions = append(served.Versions, entry.Versions...)
+			served.Versions, served.Tcp = append(served.Versions, entry.Versions...), entry.Tcp
 			status.Routes = append(status.Routes, &pb.Domain{
 				Path: entry.Path, StripPath: entry.StripPath, Redirect: entry.Redirect, Password: entry.Password, Allow: entry.Allow, Denied: entry.Denied,
-				Versions: slices.Compact(slices.Sorted(slices.Values(entry.Versions))),
+				Versions: slices.Compact(slices.Sorted(slices.Values(entry.Versions))), Tcp: entry.Tcp,
 			})
 		}
 		status.Problems = g.routeProblems(now, r, served)
+		if !spec.IsHTTP() {
+			status.Problems = append(status.Problems, g.portProblems(now, r, spec.publicPort())...)
+		}
 		if unmet := r.unmet.Get(spec.Name + spec.Path); served.Denied && unmet != "" && (g.hasBuiltin(now) || g.serving(now) == nil) {
 			status.Problems = append(status.Problems, denial(unmet))
 		}
-		if problem := g.passwordProblem(now, id); problem != nil && !spec.Redirect {
+		if problem := g.passwordProblem(now, id); problem != nil && !spec.Redirect && spec.IsHTTP() {
 			status.Problems = append(status.Problems, problem)
 		}
 		if problem := c.explain(now, spec.Name); problem != nil && (!problem.Pending || g.serving(now) != nil) {
@@ -93,7 +103,7 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 		found = append(found, &pb.DomainProblem{Cause: "no_balancer", Text: "no load balancer is running", Advice: "Start one on each host that the domain points to: " + startBalancer})
 	}
 	if lacksInstance := len(served.Backends) == 0 && !served.Denied && served.Redirect == ""; lacksInstance && !r.sent.Asleep {
-		text := "no ready instance has its port, so requests get status 503"
+		text := "no ready instance has its port" + values.IfText(served.Tcp == nil, ", so requests get status 503")
 		if r.sent.IdleSeconds > 0 {
 			text += " after waiting for a minute"
 		}
@@ -104,7 +114,7 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 		if !b.connected(now) {
 			continue
 		}
-		if m := g.roster.Get(key); m != nil && m.record.BlockedSince != 0 && !isLocal(served.Name) {
+		if m := g.roster.Get(key); m != nil && m.record.BlockedSince != 0 && !isLocal(served.Name) && blocks(m.record, served.Tcp.GetPort()) {
 			found = append(found, &pb.DomainProblem{
 				Cause: "balancer_blocked", Text: blockedText(m.record), Advice: "Add a rule that accepts TCP to " + portList(m.record.BlockedPorts) + ".",
 			})

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -53,6 +54,9 @@ func claimsOf(versions []*pb.App, isPending func(Domain) bool) (claims []claim) 
 		specs := slices.DeleteFunc(DomainsOf(definition), func(spec Domain) bool { return spec.Invalid() != "" })
 		for _, spec := range specs {
 			next := claim{Domain: spec, former: n > 0, certificate: definition.Labels[pb.CertificateLabel]}
+			if spec.IsTCP() {
+				next.certificate = ""
+			}
 			if spec.Redirect {
 				next.target, next.pending = RedirectTarget(specs), isPending(firstExact(specs))
 			} else {
@@ -75,7 +79,7 @@ func claimsOf(versions []*pb.App, isPending func(Domain) bool) (claims []claim) 
 func Serves(definition *pb.App, wanted Domain) (own Domain, found bool) {
 	for _, spec := range DomainsOf(definition) {
 		covers := spec.Key() == wanted.Key() || spec.covers(wanted) && (spec.Path == "" || definition.Labels[pb.StripPathLabel] != "true")
-		if covers && !spec.Redirect && (!found || len(spec.Path) > len(own.Path)) {
+		if covers && !spec.Redirect && spec.TLS == wanted.TLS && (!found || len(spec.Path) > len(own.Path)) {
 			own, found = spec, true
 		}
 	}
@@ -102,8 +106,12 @@ func (r *route) addEntries(to *pb.Route, base *pb.Domain, target *Target, latest
 		entry.StripPath = target.Path != "" && v.Definition.Labels[pb.StripPathLabel] == "true"
 		entry.Allow = cmp.Or(v.Definition.Labels[pb.AllowLabel], latest.Labels[pb.AllowLabel])
 		entry.Denied = v.Unmet != ""
-		for _, definition := range []*pb.App{v.Definition, latest} {
-			if p := (password{definition.Labels[pb.PasswordLabel], definition.GetConfined()}); p.label != "" && entry.Password == "" {
+		if target.IsTCP() {
+			own, _ := Serves(v.Definition, target.Domain)
+			entry.Tcp = &pb.TcpListener{Port: own.TCP, Tls: own.TLS, ProxyProtocol: own.ProxyProtocol, Exclusive: definition.HasPrimary(v.Definition)}
+		}
+		for _, def := range []*pb.App{v.Definition, latest} {
+			if p := (password{def.Labels[pb.PasswordLabel], def.GetConfined()}); p.label != "" && entry.Password == "" && target.IsHTTP() {
 				entry.Password = secrets.Name(p.label)
 				entry.Denied = entry.Denied || p.check(to.AppId) != nil // A balancer may have the secret for an app of its group.
 				if !slices.Contains(r.passwords, p) {
@@ -130,19 +138,28 @@ func (r *route) addEntries(to *pb.Route, base *pb.Domain, target *Target, latest
 		entries = append(entries, base)
 	}
 	for _, entry := range entries {
-		if target.IsWildcard() || entry.Path+entry.Redirect+entry.Password+entry.Allow != "" {
+		switch {
+		case !target.IsHTTP():
+			to.TcpDomains = append(to.TcpDomains, entry)
+		case target.IsWildcard() || entry.Path+entry.Redirect+entry.Password+entry.Allow != "":
 			to.ExtendedDomains = append(to.ExtendedDomains, entry)
-		} else {
+		default:
 			to.Domains = append(to.Domains, entry)
 		}
 	}
 }
 
 func sameRules(a, b *pb.Domain) bool {
-	return a.StripPath == b.StripPath && a.Allow == b.Allow && a.Password == b.Password && a.Denied == b.Denied
+	sameProtection := a.Allow == b.Allow && a.Password == b.Password && a.Denied == b.Denied
+	return sameProtection && a.StripPath == b.StripPath && proto.Equal(a.Tcp, b.Tcp)
 }
 
-// entries returns those for a domain in the route of an app that has no rival for it.
+// entries returns those for a domain in the route of an app that has no rival for it. For a domain that only provides a certificate, they
+// are those of its TCP port.
 func (r *route) entries(spec Domain) []*pb.Domain {
-	return slices.DeleteFunc(slices.Concat(r.sent.Domains, r.sent.ExtendedDomains), func(one *pb.Domain) bool { return one.Name != spec.Name || one.Path != spec.Path })
+	all := slices.Concat(r.sent.Domains, r.sent.ExtendedDomains)
+	if !spec.IsHTTP() {
+		all, spec.Name = slices.Clone(r.sent.TcpDomains), tcpName(spec.publicPort())
+	}
+	return slices.DeleteFunc(all, func(one *pb.Domain) bool { return one.Name != spec.Name || one.Path != spec.Path })
 }

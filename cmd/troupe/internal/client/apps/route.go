@@ -72,7 +72,11 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 				continue
 			}
 			one := &site{d, a.GetId(), marathonapi.Title(d)}
-			router.Add(d.Name, d.Routes[0].Path, one)
+			if router.AddName(d.Name); d.Routes[0].Tcp != nil {
+				one.title = d.Url
+			} else {
+				router.Add(d.Name, d.Routes[0].Path, one)
+			}
 			sites[d.Name] = append(sites[d.Name], one)
 		}
 	}

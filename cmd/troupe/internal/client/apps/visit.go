@@ -28,7 +28,7 @@ const (
 
 var errRedirects = errors.New("endless redirects")
 
-// visit is the result of a request. It is empty for a wildcard.
+// visit is the result of a request. It is empty for a wildcard or a TCP port.
 type visit struct {
 	outcome string
 	advice  string // empty if the request has succeeded
@@ -39,7 +39,7 @@ func explainDomains(ctx context.Context, e *explain.Explanation, all []*pb.Domai
 	visits := make([]visit, len(all))
 	var requests sync.WaitGroup
 	for n, d := range all {
-		if len(d.Problems) == 0 && !strings.HasPrefix(d.Name, "*") {
+		if len(d.Problems) == 0 && !strings.HasPrefix(d.Name, "*") && strings.HasPrefix(d.Url, "http") {
 			requests.Go(func() { visits[n] = visitURL(context.WithoutCancel(ctx), d.Url, all) }) // ctx has the timeout for Marathon.
 		}
 	}

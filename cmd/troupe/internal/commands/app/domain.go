@@ -107,7 +107,7 @@ func reportDomains(command *cobra.Command, f apps.Rollouts, id string) error {
 	if err != nil {
 		return nil // report has handled it.
 	}
-	if app.Labels[pb.DomainLabel] == "" {
+	if app.Labels[pb.DomainLabel] == "" && len(app.Tcp) == 0 {
 		for _, d := range app.Domains {
 			fmt.Fprintln(warnings, cli.Printable("warning: the former instances serve "+d.Url+" until they stop"))
 		}

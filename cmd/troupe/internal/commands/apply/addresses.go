@@ -29,7 +29,8 @@ func (p planner) reportDomains(ctx context.Context, out, warnings io.Writer, cha
 	}
 	var ids []string
 	for _, c := range changes {
-		if c.Kind == app && (c.isOne() || c.unfinished) && field(c.after, "labels", pb.DomainLabel) != nil && !apps.IsStopped(c.after) {
+		isRouted := field(c.after, "labels", pb.DomainLabel) != nil || field(c.after, "tcp") != nil
+		if c.Kind == app && (c.isOne() || c.unfinished) && isRouted && !apps.IsStopped(c.after) {
 			ids = append(ids, c.ID)
 		}
 	}

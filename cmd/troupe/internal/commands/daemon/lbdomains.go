@@ -175,7 +175,8 @@ func (f *balancerFlags) runBuiltin(ctx context.Context, sockets *socketStore, lo
 	}}
 	server.TrustedProxies, server.HandOver = f.domains.trustedProxies, sockets.handOver
 	server.AccessLog = f.domains.accessLog
-	sockets.keepOnly(o.Listener, o.HTTP, o.HTTPS)
+	server.ListenTCP = func(port uint16) (*net.TCPListener, error) { return sockets.listen(o.Listener, port) }
+	server.KeepOnly = sockets.keepOnly
 	if o.Stats != 0 {
 		// Clients must not depend on the metrics, and Prometheus uses the same port.
 		if stats, err := listenTCP(f.domains.statsAddress(), o.Stats); err != nil {
@@ -288,6 +289,7 @@ func (d localDomains) serve(ctx context.Context, marathon *marathonFlags, addres
 		}
 		return plain, secure, err
 	}}
+	server.ListenTCP = func(port uint16) (*net.TCPListener, error) { return listenTCP(ip, port) }
 	if err := ended(server.Run(ctx)); err != nil {
 		log.Error().Err(err).Msg("domains are not served")
 	}

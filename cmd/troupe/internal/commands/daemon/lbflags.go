@@ -263,7 +263,7 @@ With --proxy=builtin, serve the domains of apps (troupe app run --domain) by HTT
 			surviveHangup(log)
 			return f.runBuiltin(command.Context(), sockets, log)
 		}
-		sockets.keepOnly("")
+		sockets.keepOnly(nil)
 		b, err := f.balancer(log)
 		if err != nil {
 			return cli.UsageError{Err: err}

@@ -6,6 +6,8 @@ import (
 	"os/signal"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,14 +15,14 @@ import (
 // socketStore keeps the ports of the balancer open during a restart, with the file descriptor store of systemd. Without
 // systemd, it only opens ports.
 type socketStore struct {
-	manager   string // address for notifications; empty: there is none
-	inherited []*net.TCPListener
-	listeners []*net.TCPListener
+	manager string // address for notifications; empty: there is none
 	// interrupts receives SIGINT, with which the unit stops the balancer if no other one follows.
 	interrupts chan os.Signal
-}
 
-const removeSockets = "FDSTOREREMOVE=1\nFDNAME=listener"
+	mu        sync.Mutex
+	inherited []*net.TCPListener
+	listeners []*net.TCPListener
+}
 
 // takeSockets removes the sockets of the previous process from the store.
 func takeSockets() *socketStore {
@@ -39,37 +41,63 @@ func takeSockets() *socketStore {
 		}
 		file.Close()
 	}
-	s.notify(removeSockets, nil)
+	for name := range strings.SplitSeq(os.Getenv("LISTEN_FDNAMES"), ":") {
+		s.remove(name)
+	}
 	return s
 }
 
 func (s *socketStore) isAvailable() bool { return s.manager != "" }
 
-// keepOnly closes the inherited sockets that changed settings don't use.
-func (s *socketStore) keepOnly(address string, ports ...uint16) {
-	s.inherited = slices.DeleteFunc(s.inherited, func(listener *net.TCPListener) bool {
-		used := slices.ContainsFunc(ports, func(port uint16) bool { return listensAt(listener, address, port) })
-		if !used {
-			listener.Close()
+func (s *socketStore) remove(name string) { s.notify("FDSTOREREMOVE=1\nFDNAME="+name, nil) }
+
+func portOf(listener *net.TCPListener) int { return listener.Addr().(*net.TCPAddr).Port }
+
+func socketName(listener *net.TCPListener) string { return "port-" + strconv.Itoa(portOf(listener)) }
+
+// keepOnly closes the inherited sockets that listen hasn't returned, and removes all but these listeners from the store.
+func (s *socketStore) keepOnly(used []*net.TCPListener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, listener := range s.inherited {
+		listener.Close()
+	}
+	for _, listener := range s.listeners {
+		if !slices.Contains(used, listener) {
+			s.remove(socketName(listener))
 		}
-		return !used
-	})
+	}
+	s.inherited, s.listeners = nil, used
 }
 
-func listensAt(listener *net.TCPListener, address string, port uint16) bool {
-	at, ip := listener.Addr().(*net.TCPAddr), net.ParseIP(address)
-	return at.Port == int(port) && (at.IP.Equal(ip) || at.IP.IsUnspecified() && ip.IsUnspecified())
+// takeInherited returns the socket of the previous process for a port; nil if there is none, or the address has changed.
+func (s *socketStore) takeInherited(address string, port uint16) *net.TCPListener {
+	at := slices.IndexFunc(s.inherited, func(one *net.TCPListener) bool { return portOf(one) == int(port) })
+	if at < 0 {
+		return nil
+	}
+	listener := s.inherited[at]
+	s.inherited = slices.Delete(s.inherited, at, at+1)
+	if has, wanted := listener.Addr().(*net.TCPAddr).IP, net.ParseIP(address); has.Equal(wanted) || has.IsUnspecified() && wanted.IsUnspecified() {
+		return listener
+	}
+	listener.Close()
+	return nil
 }
 
 // listen returns an inherited or a new socket, and stores it for the next process.
 func (s *socketStore) listen(address string, port uint16) (listener *net.TCPListener, err error) {
-	if at := slices.IndexFunc(s.inherited, func(one *net.TCPListener) bool { return listensAt(one, address, port) }); at >= 0 {
-		listener = s.inherited[at]
-	} else if listener, err = listenTCP(address, port); err != nil {
-		return nil, err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if listener = s.takeInherited(address, port); listener == nil {
+		if listener, err = listenTCP(address, port); err != nil {
+			return nil, err
+		}
 	}
 	if raw, err := listener.SyscallConn(); err == nil {
-		raw.Control(func(socket uintptr) { s.notify("FDSTORE=1\nFDNAME=listener", unix.UnixRights(int(socket))) })
+		raw.Control(func(socket uintptr) {
+			s.notify("FDSTORE=1\nFDNAME="+socketName(listener), unix.UnixRights(int(socket)))
+		})
 	}
 	s.listeners = append(s.listeners, listener)
 	return listener, nil
@@ -82,8 +110,10 @@ func (s *socketStore) handOver() bool {
 	if len(s.interrupts) == 0 {
 		return s.isAvailable()
 	}
-	s.notify(removeSockets, nil)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, listener := range s.listeners {
+		s.remove(socketName(listener))
 		if raw, err := listener.SyscallConn(); err == nil { // Unlike Close, this doesn't wait for systemd to close its descriptor.
 			raw.Control(func(socket uintptr) { unix.Shutdown(int(socket), unix.SHUT_RD) })
 		}
