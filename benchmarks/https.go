@@ -1,15 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -17,8 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/troupe-project/troupe/benchmarks/internal/report"
@@ -30,17 +25,25 @@ const (
 	shopDomain            = "shop.example.com"
 	otherDomains          = 1000
 	pathApps, pathsPerApp = 10, 100
-	tlsConnections        = 64
-	loadRounds            = 5
-	loadDuration          = 2 * time.Second
 )
 
 // entryHost is a running proxy.
 type entryHost struct {
 	*daemon
-	plain, secure string
-	paths         []string // of the requests
+	plain, secure, tcp string
+	paths              []string // of the requests
 }
+
+// peerSite is what HAProxy and Traefik serve.
+type peerSite struct {
+	pem      string
+	backends map[string]string // addresses by path
+	tcp      string            // address behind the TCP port
+	paths    []string
+	logged   bool
+}
+
+const tcpFields = `"portDefinitions": [{"name": "any"}], "tcp": [{"port": %d, "portName": "any", "tls": true}],`
 
 // measureHTTPS compares the built-in proxy with HAProxy and Traefik. All serve the same instances with the same certificate.
 func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
@@ -51,6 +54,9 @@ func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
 	defer m.stop()
 	pem, backends := e.storeCertificate(ctx, master, m), map[string]string{} // addresses by path
 	defer serveApp(ctx, m, "web", []string{"/"}, backends).Close()
+	port := must(loopback.FreePorts(3)) // of the built-in proxy
+	tcp, instance := serveDefinition(ctx, m, "tcp", shopDomain, fmt.Sprintf(tcpFields, port+2))
+	defer instance.Close()
 	var apps []string
 	for i := range otherDomains {
 		apps = append(apps, domainApp(i, fmt.Sprintf("app-%d.example.com", i)))
@@ -70,9 +76,16 @@ func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
 				defer serveApp(ctx, m, fmt.Sprint("paths-", n), site.paths[n*pathsPerApp:][:pathsPerApp], backends).Close()
 			}
 		}
-		builtin := e.startBalancer(ctx, m, site.paths, flags...)
-		first, second := e.startHAProxy(ctx, haproxy, pem, backends, site.paths, site.logged), e.startTraefik(ctx, traefik, pem, backends, site.paths, site.logged)
-		measured = append(measured, compareRates(ctx, builtin, first, second, site.name)...)
+		builtin := e.startBalancer(ctx, m, port, site.paths, flags...)
+		config := peerSite{pem, backends, tcp, site.paths, site.logged}
+		first, second := e.startHAProxy(ctx, haproxy, config), e.startTraefik(ctx, traefik, config)
+		loads := []workload{{name: pageLoad.name + site.name, clients: pageLoad.clients}}
+		if !site.logged {
+			loads = append(loads, otherLoads...)
+		}
+		for _, w := range loads {
+			measured = append(measured, compareRates(ctx, builtin, first, second, w)...)
+		}
 		first.stop()
 		if second.stop(); site.logged {
 			measured = append(measured, builtin.measureRouteChanges(ctx, m), report.Measurement{Name: "the proxy after that, RSS", Unit: "MB", Value: rss(builtin.pid())})
@@ -92,27 +105,6 @@ func peerProgram(name, folder string) string {
 		check(fmt.Errorf("install %s, or run `task setup`", name))
 	}
 	return path
-}
-
-// compareRates loads the proxies in turn.
-func compareRates(ctx context.Context, builtin, haproxy, traefik entryHost, variant string) []report.Measurement {
-	var rates, costs [3]report.Sample
-	for range loadRounds {
-		for i, host := range []entryHost{builtin, haproxy, traefik} {
-			before, began, stop := cpuTime(host.pid()), time.Now(), host.load(tlsConnections, 0)
-			check(pause(ctx, loadDuration))
-			rate := stop()
-			rates[i] = append(rates[i], rate)
-			costs[i] = append(costs[i], float64((cpuTime(host.pid())-before).Microseconds())/(rate*time.Since(began).Seconds()))
-		}
-	}
-	var measured []report.Measurement
-	for i, peer := range []string{"HAProxy", "Traefik"} {
-		name, baseline := fmt.Sprintf("requests over TLS on %d connections%s, beside %s", tlsConnections, variant, peer), rates[i+1].Percentile(100)
-		measured = append(measured, report.Best(name, "requests/s", rates[0]).Over(peer, baseline).Within(baseline),
-			report.Median("CPU time of the proxy for one of them", "µs", costs[0]).Over(peer, costs[i+1].Median()))
-	}
-	return measured
 }
 
 func paths() (all []string) {
@@ -138,28 +130,33 @@ func (e *environment) storeCertificate(ctx context.Context, master *daemon, m ma
 	return name + ".pem"
 }
 
-// serveApp starts an app for some paths, and adds its address to backends. This process responds at that address, with 1 KB.
+// serveApp starts an app for some paths, and adds its address to backends.
 func serveApp(ctx context.Context, m marathon, id string, paths []string, backends map[string]string) io.Closer {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	launched, deployed := m.events(ctx, "status_update_event"), m.events(ctx, "deployment_success")
-	must(m.request(ctx, http.MethodPost, "/v2/apps", fmt.Sprintf(`{"id": %q, "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "labels": {"TROUPE_DOMAIN": %q, "TROUPE_CERTIFICATE": "tls"}}`,
-		"/"+id, shopDomain+strings.Join(paths, ","+shopDomain))))
-	check(awaitEvent(launched))
-	var found struct{ Tasks []struct{ Ports []int } }
-	check(json.Unmarshal(must(m.request(ctx, http.MethodGet, "/v2/apps/"+id+"/tasks", "")), &found))
-	address, page := fmt.Sprint("127.0.0.1:", found.Tasks[0].Ports[0]), []byte(strings.Repeat("x", 1<<10))
+	address, instance := serveDefinition(ctx, m, id, shopDomain+strings.Join(paths, ","+shopDomain), "")
 	for _, path := range paths {
 		backends[path] = address
 	}
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(page) })}
-	go server.Serve(must(net.Listen("tcp", address)))
-	check(awaitEvent(deployed))
-	return server
+	return instance
 }
 
-func (e *environment) startBalancer(ctx context.Context, m marathon, paths []string, flags ...string) entryHost {
-	port := must(loopback.FreePorts(2))
+// serveDefinition starts an app with further fields. This process responds at its address.
+func serveDefinition(ctx context.Context, m marathon, id, domains, fields string) (address string, _ io.Closer) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	launched, deployed := m.events(ctx, "status_update_event"), m.events(ctx, "deployment_success")
+	const app = `{"id": %q, "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, %s "labels": {"TROUPE_DOMAIN": %q, "TROUPE_CERTIFICATE": "tls"}}`
+	must(m.request(ctx, http.MethodPost, "/v2/apps", fmt.Sprintf(app, "/"+id, fields, domains)))
+	check(awaitEvent(launched))
+	var found struct{ Tasks []struct{ Ports []int } }
+	check(json.Unmarshal(must(m.request(ctx, http.MethodGet, "/v2/apps/"+id+"/tasks", "")), &found))
+	address = fmt.Sprint("127.0.0.1:", found.Tasks[0].Ports[0])
+	server := &http.Server{Handler: http.HandlerFunc(servePage)}
+	go server.Serve(must(net.Listen("tcp", address)))
+	check(awaitEvent(deployed))
+	return address, server
+}
+
+func (e *environment) startBalancer(ctx context.Context, m marathon, port int, paths []string, flags ...string) entryHost {
 	return e.startProxy(ctx, port, paths, exec.CommandContext(ctx, e.troupe, append([]string{"lb", "--proxy=builtin", "--config=", "--marathon=" + m.address,
 		"--work_dir=" + e.folder("lb"), "--listener=127.0.0.1", fmt.Sprint("--http_port=", port), fmt.Sprint("--https_port=", port+1), "--stats_port=0"}, flags...)...))
 }
@@ -176,11 +173,15 @@ defaults
   timeout connect 3s
   timeout client 1m
   timeout server 1m
-frontend https
+listen tcp
+  mode tcp
   bind 127.0.0.1:%d ssl crt %s
+  server instance %s
+frontend https
+  bind 127.0.0.1:%d ssl crt %[2]s alpn h2,http/1.1
   option forwardfor
   http-request set-header X-Forwarded-Proto https
-  use_backend %%[base,map_beg(%s)]
+  use_backend %%[base,map_beg(%[5]s)]
 `
 
 // haproxyLog has most fields of the built-in proxy's access log.
@@ -189,56 +190,60 @@ const haproxyLog = `  log stdout format raw local0
   log-format '{"time":"%tr","client":"%ci","method":"%HM","host":"%hr","path":"%HP","protocol":"%HV","status":%ST,"bytes":%B,"duration_ms":%Ta,"app":"%b","instance":"%si:%sp"}'
 `
 
-func (e *environment) startHAProxy(ctx context.Context, program, pem string, backends map[string]string, paths []string, logged bool) entryHost {
-	port, routes, config := must(loopback.FreePorts(2)), must(os.CreateTemp(e.dir, "map-")), must(os.CreateTemp(e.dir, "haproxy-"))
-	if fmt.Fprintf(config, haproxyConfig, port+1, pem, routes.Name()); logged {
+func (e *environment) startHAProxy(ctx context.Context, program string, s peerSite) entryHost {
+	port, routes, config := must(loopback.FreePorts(3)), must(os.CreateTemp(e.dir, "map-")), must(os.CreateTemp(e.dir, "haproxy-"))
+	if fmt.Fprintf(config, haproxyConfig, port+2, s.pem, s.tcp, port+1, routes.Name()); s.logged {
 		io.WriteString(config, haproxyLog)
 	}
-	for _, address := range slices.Compact(slices.Sorted(maps.Values(backends))) {
+	for _, address := range slices.Compact(slices.Sorted(maps.Values(s.backends))) {
 		fmt.Fprintf(config, "backend %s\n  server instance %[1]s\n", address)
 	}
-	for path, address := range backends {
+	for path, address := range s.backends {
 		fmt.Fprintln(routes, shopDomain+strings.TrimSuffix(path, "/")+"/", address)
 	}
 	check(errors.Join(routes.Close(), config.Close()))
-	return e.startProxy(ctx, port, paths, exec.CommandContext(ctx, program, "-db", "-f", config.Name()))
+	return e.startProxy(ctx, port, s.paths, exec.CommandContext(ctx, program, "-db", "-f", config.Name()))
 }
 
 // traefikConfig keeps a connection to the instances for each client, as the other proxies do, and turns off all calls to the internet.
 const traefikConfig = `global: {checkNewVersion: false, sendAnonymousUsage: false}
-entryPoints: {https: {address: "127.0.0.1:%d", http: {tls: {}}}}
+entryPoints: {https: {address: "127.0.0.1:%d", http: {tls: {}}}, tcp: {address: "127.0.0.1:%d"}}
 serversTransport: {maxIdleConnsPerHost: 1000}
 providers: {file: {filename: %q}}
 `
 
-func (e *environment) startTraefik(ctx context.Context, program, pem string, backends map[string]string, paths []string, logged bool) entryHost {
-	port, routes, config := must(loopback.FreePorts(2)), must(os.CreateTemp(e.dir, "routes-*.yaml")), must(os.CreateTemp(e.dir, "traefik-*.yaml"))
-	if fmt.Fprintf(config, traefikConfig, port+1, routes.Name()); logged {
+const traefikTCP = "tcp:\n  routers: {tcp: {entryPoints: [tcp], service: tcp, rule: \"HostSNI(`*`)\", tls: {}}}\n" +
+	"  services: {tcp: {loadBalancer: {servers: [{address: %q}]}}}\n"
+
+func (e *environment) startTraefik(ctx context.Context, program string, s peerSite) entryHost {
+	port, routes, config := must(loopback.FreePorts(3)), must(os.CreateTemp(e.dir, "routes-*.yaml")), must(os.CreateTemp(e.dir, "traefik-*.yaml"))
+	if fmt.Fprintf(config, traefikConfig, port+1, port+2, routes.Name()); s.logged {
 		io.WriteString(config, "accessLog: {format: json, bufferingSize: 100}\n")
 	}
 	byAddress := map[string][]string{}
-	for _, path := range slices.Sorted(maps.Keys(backends)) {
-		byAddress[backends[path]] = append(byAddress[backends[path]], "`"+path+"`")
+	for _, path := range slices.Sorted(maps.Keys(s.backends)) {
+		byAddress[s.backends[path]] = append(byAddress[s.backends[path]], "`"+path+"`")
 	}
 	var routers, services strings.Builder
 	for n, address := range slices.Sorted(maps.Keys(byAddress)) {
-		fmt.Fprintf(&routers, "    app%d: {service: app%[1]d, rule: \"Host(`%s`) && PathPrefix(%s)\"}\n", n, shopDomain, strings.Join(byAddress[address], ","))
+		fmt.Fprintf(&routers, "    app%d: {entryPoints: [https], service: app%[1]d, rule: \"Host(`%s`) && PathPrefix(%s)\"}\n", n, shopDomain, strings.Join(byAddress[address], ","))
 		fmt.Fprintf(&services, "    app%d: {loadBalancer: {servers: [{url: \"http://%s\"}]}}\n", n, address)
 	}
-	fmt.Fprintf(routes, "tls: {certificates: [{certFile: %q, keyFile: %[1]q}]}\nhttp:\n  routers:\n%s  services:\n%s", pem, &routers, &services)
+	fmt.Fprintf(routes, "tls: {certificates: [{certFile: %q, keyFile: %[1]q}]}\nhttp:\n  routers:\n%s  services:\n%s", s.pem, &routers, &services)
+	fmt.Fprintf(routes, traefikTCP, s.tcp)
 	check(errors.Join(routes.Close(), config.Close()))
-	return e.startProxy(ctx, port, paths, exec.CommandContext(ctx, program, "--configFile="+config.Name()))
+	return e.startProxy(ctx, port, s.paths, exec.CommandContext(ctx, program, "--configFile="+config.Name()))
 }
 
-// startProxy runs a command that serves HTTPS at the port after this one.
+// startProxy runs a command that serves HTTPS at the port after this one, and TCP at the next.
 func (e *environment) startProxy(ctx context.Context, port int, paths []string, command *exec.Cmd) entryHost {
 	d := &daemon{command: command, log: must(os.CreateTemp(e.dir, "log-"))}
 	command.Stdout, command.Stderr = d.log, d.log
 	check(command.Start())
 	e.running = append(e.running, d.stop)
-	host := entryHost{d, fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1), paths}
+	host := entryHost{d, fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1), fmt.Sprint("127.0.0.1:", port+2), paths}
 	check(eventually(ctx, 100*time.Millisecond, "the balancer", func() error {
-		if err := host.request(func() bool { return false }); err != nil {
+		if err := errors.Join(host.request(workload{}, never), host.request(workload{overTCP: true}, never)); err != nil {
 			return fmt.Errorf("%w; log: %s", err, d.tail())
 		}
 		return nil
@@ -246,55 +251,10 @@ func (e *environment) startProxy(ctx context.Context, port int, paths []string, 
 	return host
 }
 
-// request opens one connection, and requests random pages on it as long as again returns true.
-func (h entryHost) request(again func() bool) error {
-	conn, err := tls.Dial("tcp", h.secure, &tls.Config{ServerName: shopDomain, InsecureSkipVerify: true})
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	for reader, more := bufio.NewReader(conn), true; more; more = again() {
-		if _, err := io.WriteString(conn, "GET "+h.paths[rand.IntN(len(h.paths))]+" HTTP/1.1\r\nHost: "+shopDomain+"\r\n\r\n"); err != nil {
-			return err
-		}
-		response, err := http.ReadResponse(reader, nil)
-		if err != nil {
-			return err
-		}
-		if _, err := io.Copy(io.Discard, response.Body); err != nil || response.StatusCode != http.StatusOK {
-			return errors.Join(err, errors.New(response.Status))
-		}
-	}
-	return nil
-}
-
-// load sends requests until stop is called, which returns their rate. A broken connection fails the benchmark.
-func (h entryHost) load(connections int, interval time.Duration) (stop func() float64) {
-	var clients sync.WaitGroup
-	var stopped atomic.Bool
-	var count atomic.Int64
-	errs, began := make([]error, connections), time.Now()
-	for i := range connections {
-		clients.Go(func() {
-			errs[i] = h.request(func() bool {
-				count.Add(1)
-				time.Sleep(interval)
-				return !stopped.Load()
-			})
-		})
-	}
-	return func() float64 {
-		stopped.Store(true)
-		clients.Wait()
-		check(errors.Join(errs...))
-		return float64(count.Load()) / time.Since(began).Seconds()
-	}
-}
-
 // measureRouteChanges replaces the domains of apps while other connections are in use. The apps have no instances, so the
 // status of a new domain changes from 404 to 503.
 func (h entryHost) measureRouteChanges(ctx context.Context, m marathon) report.Measurement {
-	defer h.load(tlsConnections, 50*time.Millisecond)()
+	defer h.load(pageLoad, 50*time.Millisecond)()
 	var times []time.Duration
 	for i := range repetitions {
 		domain := fmt.Sprintf("changed-%d.example.com", i)
