@@ -27,6 +27,7 @@ import (
 //	                      instance on a host as busy or down, or its version as failing.
 //	                      With hanging=HOST, only that instance fails. errors=N and canary-errors=N are those of 20 requests to the
 //	                      versions on the hosts one and two. limited=APP has exceeded its share.
+//	                      idle=APP and waiting=APP report the requests of an app that can sleep. With slow, it receives no response.
 //	ports [refused|silent]
 //	                      sets how the routed ports of instances respond; by default, they accept connections
 //	origin N              prints the origin for the executor's check of the Nth task
@@ -46,6 +47,7 @@ type entry struct {
 	thumbprint                      string
 	stored                          map[string]*pb.CertificateTended // by domain
 	polled                          map[string]time.Time             // last request of each balancer
+	slow                            map[string]bool                  // by host
 	showing                         bool
 	portsRefuse, portsAreSilent     bool
 }
@@ -55,7 +57,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 	e := &w.entry
 	if e.balancers == nil {
 		e.balancers, e.addresses, e.stored = map[string]*pb.FetchRoutes{}, map[string]string{}, map[string]*pb.CertificateTended{}
-		e.polled, e.versions = map[string]time.Time{}, map[string]*pb.TrafficCounts{}
+		e.polled, e.versions, e.slow = map[string]time.Time{}, map[string]*pb.TrafficCounts{}, map[string]bool{}
 	}
 	switch d.Cmd {
 	case "balancer":
@@ -64,6 +66,8 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy")}, durationpb.New(time.Minute)
 		next.Recovered = strings.Fields(argument(t, d, "recovered"))
 		next.Limited = strings.Fields(argument(t, d, "limited"))
+		next.Idle, next.Waiting = strings.Fields(argument(t, d, "idle")), strings.Fields(argument(t, d, "waiting"))
+		e.slow[host] = d.HasArg("slow")
 		if d.HasArg("closed") {
 			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
 		}
@@ -174,7 +178,7 @@ func (w *world) seeEntry(to actors.PID, msg actors.Message) bool {
 func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 	host := strings.TrimPrefix(to.Name, "balancer-")
 	last := w.entry.balancers[host]
-	if last == nil || fetched.Term == last.Term && fetched.Number < last.Number {
+	if last == nil || w.entry.slow[host] || fetched.Term == last.Term && fetched.Number < last.Number {
 		return
 	}
 	if fetched.Term != last.Term || fetched.Number != last.Number {
@@ -197,6 +201,15 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 					w.entry.addresses[at], w.entry.versions[at] = address, &pb.TrafficCounts{AppId: route.AppId, Version: d.Versions[n]}
 				}
 			}
+			if route.Asleep {
+				line += "(asleep)"
+			}
+			if route.Compress {
+				line += "(gzip)"
+			}
+			if route.StopMessage != "" {
+				line += fmt.Sprintf("(%q)", route.StopMessage)
+			}
 		}
 		fmt.Fprintln(&w.out, hostPort.ReplaceAllString(line, ""))
 	} else if w.rt.Now().Equal(w.entry.polled[host]) { // This response ends a request that the script has replaced.
@@ -204,6 +217,11 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 	}
 	next := proto.CloneOf(last)
 	next.Term, next.Number = fetched.Term, fetched.Number
+	for _, route := range fetched.Routes { // As in a balancer, an instance ends the wait, and begins the idle time again.
+		if len(route.Domains) > 0 && len(route.Domains[0].Backends) > 0 && fetched.Number != last.Number {
+			next.Idle, next.Waiting = nil, nil
+		}
+	}
 	w.entry.balancers[host], w.entry.polled[host] = next, w.rt.Now()
 	w.receive(to, next)
 }

@@ -36,6 +36,7 @@ type Request struct {
 	Deployment  string           `json:"deployment,omitempty"`
 	Base        string           `json:"base,omitempty"`
 	Profiles    []string         `json:"profiles,omitempty"`
+	Message     string           `json:"message,omitempty"`
 	// Secrets names the secrets that the command has just changed.
 	Secrets        []string  `json:"secrets,omitempty"`
 	Rollback       *bool     `json:"rollback,omitempty"`

@@ -178,14 +178,17 @@ func confirmRestart(command *cobra.Command, p apps.Marathon, members []marathona
 }
 
 func newAppStopCommand() *cobra.Command {
-	return newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
+	var message string
+	command := newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way apps.Marathon, id string, isGroup bool) error {
 		members, err := apps.ReadMembers(command.Context(), way.API, id, isGroup)
 		if err != nil {
 			return changeOnlyJobs(command, way, jobs.Pause, id, isGroup, err)
 		}
 		stopping := way.Awaiting()
 		stopping.Timeout = new(time.Duration)
-		c, err := stopping.Start(command.Context(), command.ErrOrStderr(), requestFor("stop", id, isGroup))
+		request := requestFor("stop", id, isGroup)
+		request.Message = message
+		c, err := stopping.Start(command.Context(), command.ErrOrStderr(), request)
 		if err == nil {
 			err = errors.Join(followStop(command, c, members, isGroup), c.ReportJobs(command.Context(), outputOf(command, way), jobs.Pause))
 		}
@@ -196,6 +199,8 @@ func newAppStopCommand() *cobra.Command {
 		}
 		return err
 	})
+	command.Flags().StringVar(&message, "message", "", "text of a maintenance page, which visitors get with status 503 until the app runs again")
+	return command
 }
 
 // followStop waits for the operation that stops apps, and prints their states. members are the apps at the start of the command.
