@@ -51,6 +51,7 @@ var Features = []Feature{
 	VolumeRestores,
 	{7, "limits of simultaneous starts", "upgradeStrategy.maximumStarts", Servers},
 	GivenPorts,
+	{7, "apps that sleep", "autoscale.idleSeconds", Servers},
 	{7, "TCP ports of load balancers", "tcp", Servers},
 	{7, "apps that are schedulers", "labels.TROUPE_FRAMEWORK=true", Servers | Agents},
 }

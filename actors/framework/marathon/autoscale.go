@@ -40,7 +40,7 @@ const (
 	roundingError = 1e-6
 )
 
-// scaler is the state of an app with autoscale. It is not stored: a new leader begins with the present number.
+// scaler is the state of an app with a target in autoscale, unless it sleeps. It is not stored: a new leader begins with the present number.
 type scaler struct {
 	timer           actors.Timer
 	version         string           // of the definition in the last round
@@ -66,7 +66,8 @@ type recommendation struct {
 }
 
 func (m *Marathon) followAutoscale(s *framework.Session, a *app) {
-	switch used := a.definition().GetAutoscale() != nil && a.current().GetAutoscale() != nil; {
+	hasTarget := definition.HasTarget(a.definition().GetAutoscale()) && definition.HasTarget(a.current().GetAutoscale())
+	switch used := hasTarget && !a.definition().IsAsleep(); {
 	case used && a.scaler == nil:
 		// The rounds of different apps are spread over the interval.
 		hash := fnv.New32a()
@@ -137,7 +138,9 @@ func (m *Marathon) loadMeasured(s *framework.Session, msg *pb.LoadMeasured) {
 func (m *Marathon) endRound(s *framework.Session, a *app, measured *pb.LoadMeasured) {
 	sc, latest := a.scaler, a.definition()
 	policy, present, troubled := latest.GetAutoscale(), latest.GetInstances(), a.autoscaleProblem()
-	sc.evaluate(policy, present, measured)
+	if sc.evaluate(policy, present, measured); latest.CanSleep() { // Only the balancers know whether it needs its last instance.
+		sc.needed = max(sc.needed, 1)
+	}
 	if sc.failure != "" {
 		m.count("autoscale.failures.counter")
 	}

@@ -19,17 +19,18 @@ var meter = actors.PID{Name: marathon.Meter, Address: self.Address}
 
 // load is what the meter answers.
 type load struct {
-	cpus, mem float64 // of each task
-	value     *float64
-	missing   int // number of tasks without samples
-	failure   string
-	silent    bool
-	verbose   bool
+	cpus, mem   float64 // of each task
+	value       *float64
+	missing     int // number of tasks without samples
+	connections int32
+	failure     string
+	silent      bool
+	verbose     bool
 }
 
 // runScaling runs the commands of scripts for everyAgent, autoscale and priority; false if this is another command:
 //
-//	load [cpus=F] [mem=F] [value=N] [missing=N] [silent] [verbose]
+//	load [cpus=F] [mem=F] [value=N] [missing=N] [connections=N] [silent] [verbose]
 //	                      sets the meter's answers: the usage of each task, the number at the URL, and the number of
 //	                      tasks without samples. The input is a failure. With verbose, requests for URLs are printed.
 //	pass D                advances the clock in steps, so that the meter and the store answer in between
@@ -46,7 +47,7 @@ func (w *world) runScaling(t *testing.T, d *datadriven.TestData) bool {
 	case "load":
 		w.load = load{
 			cpus: number("cpus"), mem: number("mem"), missing: int(number("missing")), failure: d.Input,
-			silent: d.HasArg("silent"), verbose: d.HasArg("verbose"),
+			silent: d.HasArg("silent"), verbose: d.HasArg("verbose"), connections: int32(number("connections")),
 		}
 		if d.HasArg("value") {
 			w.load.value = new(number("value"))
@@ -114,6 +115,9 @@ func (w *world) measure(request *pb.MeasureLoad) {
 	measured := &pb.LoadMeasured{
 		AppId: request.AppId, Correlation: request.Correlation, Failure: new(w.load.failure),
 		Tasks: new(int32(tasks)), Cpus: new(w.load.cpus * float64(tasks)), Mem: new(w.load.mem * float64(tasks)),
+	}
+	if request.GetConnections() {
+		measured.Connections = new(w.load.connections)
 	}
 	if request.Url != nil {
 		measured.Value = w.load.value

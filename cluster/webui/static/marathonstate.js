@@ -31,7 +31,7 @@ export const hasFailed = (app) => !!obstacle(app, 'failed');
 
 /** The states that Marathon reports with their colors, from the worst to the best. @type {Record<string, string>} */
 export const appStates = {
-  down: 'bad', failing: 'bad', unhealthy: 'bad', 'update failed': 'bad', waiting: 'warn', deploying: 'warn', running: 'good', finished: 'over', idle: 'over', suspended: 'over', unknown: 'over',
+  down: 'bad', failing: 'bad', unhealthy: 'bad', 'update failed': 'bad', waiting: 'warn', deploying: 'warn', running: 'good', finished: 'over', sleeping: 'over', idle: 'over', suspended: 'over', unknown: 'over',
 };
 
 /** The original Marathon reports no state. @param {{state?: string}} app @returns {[string, string]} */

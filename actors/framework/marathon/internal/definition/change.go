@@ -135,10 +135,11 @@ func KeepComputedNumbers(changes ...Change) {
 			}
 			continue
 		}
-		instances := c.Before.GetInstances()
-		if c.requestedInstances() != nil {
+		instances, requested := c.Before.GetInstances(), c.requestedInstances()
+		if requested != nil {
 			instances = c.After.GetInstances()
-		} else if c.After.CanSleep() && c.needsTrial() {
+		}
+		if wantsNone := requested != nil && *requested == 0; c.After.CanSleep() && !wantsNone && c.needsTrial() {
 			instances = max(instances, 1)
 		}
 		if policy := c.After.GetAutoscale(); policy != nil {

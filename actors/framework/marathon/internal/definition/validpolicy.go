@@ -117,15 +117,17 @@ func (s Settings) validateAutoscale(p *refusal.Problems, a *pb.App) {
 	switch least := MinimumOf(policy); {
 	case least < 0:
 		p.Add("/autoscale/min", "expected 0 or more, not %d", least)
-	case least == 0 && policy.Url == nil:
-		p.Add("/autoscale/min", "0 requires url: an app without instances has no usage that could make it grow")
+	case least == 0 && policy.Url == nil && policy.IdleSeconds == nil:
+		p.Add("/autoscale/min", "0 requires url or idleSeconds: an app without instances has no usage that could make it grow")
 	}
-	if least := max(1, MinimumOf(policy)); policy.GetMax() < least {
+	onlySleeps := policy.IdleSeconds != nil && !HasTarget(policy) && (policy.Max == nil || policy.GetMax() == 1)
+	if least := max(1, MinimumOf(policy)); policy.GetMax() < least && !onlySleeps {
 		p.Add("/autoscale/max", "expected the maximum number of instances, %d or more", least)
 	}
-	if !ReadsUsage(policy) && policy.Url == nil {
+	if !HasTarget(policy) && !onlySleeps {
 		p.Add("/autoscale", "expected a target: cpus, mem, or url with perInstance")
 	}
+	validateSleep(p, a)
 	fraction := func(name string, target *float64, request float64, unbounded bool) {
 		switch {
 		case target == nil:
@@ -141,12 +143,28 @@ func (s Settings) validateAutoscale(p *refusal.Problems, a *pb.App) {
 	s.validateMaximum(p, a)
 }
 
+func validateSleep(p *refusal.Problems, a *pb.App) {
+	const at = "/autoscale/idleSeconds"
+	policy := a.Autoscale
+	switch {
+	case policy.IdleSeconds == nil:
+	case policy.GetIdleSeconds() < 1:
+		p.Add(at, "expected 1 or more, not %d", policy.GetIdleSeconds())
+	case MinimumOf(policy) != 0:
+		p.Add(at, "requires min: 0")
+	case a.Labels[pb.DomainLabel] == "":
+		p.Add(at, "requires a domain, because only a request at the load balancer wakes the app")
+	case a.Labels["HAPROXY_GROUP"] != "":
+		p.Add(at, "can't be combined with the label HAPROXY_GROUP, because only the built-in load balancer wakes an app")
+	}
+}
+
 // validateMaximum reports the errors that a definition has only with its maximum number of instances.
 func (s Settings) validateMaximum(p *refusal.Problems, a *pb.App) {
 	present, largest, fixed := &refusal.Problems{}, &refusal.Problems{}, proto.CloneOf(a)
 	fixed.Autoscale = nil
 	s.Validate(present, fixed)
-	SetInstances(fixed, max(a.GetInstances(), a.Autoscale.GetMax()))
+	SetInstances(fixed, max(a.GetInstances(), MaximumOf(a.Autoscale)))
 	s.Validate(largest, fixed)
 	for _, problem := range largest.List {
 		if !slices.ContainsFunc(present.List, func(other *pb.Problem) bool { return other.Path == problem.Path }) {
@@ -175,7 +193,7 @@ func validateLoadURL(p *refusal.Problems, a *pb.App) {
 		p.Add("/autoscale/url", "expected a URL with http or https, such as http://web:8000/queue")
 	case parsed.User != nil:
 		p.Add("/autoscale/url", "must not contain credentials, because everyone who can view the app can read them")
-	case MinimumOf(policy) == 0 && appid.Under(appid.Parent(a.GetId()), cmp.Or(ShortNameIn(policy.GetUrl()), ".")) == a.GetId():
+	case MinimumOf(policy) == 0 && !a.CanSleep() && appid.Under(appid.Parent(a.GetId()), cmp.Or(ShortNameIn(policy.GetUrl()), ".")) == a.GetId():
 		p.Add("/autoscale/min", "0 requires the url of another app: this app can't report its load without instances")
 	}
 }

@@ -111,6 +111,9 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 		demand := preflight.Demand{Role: app.GetRole(), CPUs: app.GetCpus(), Mem: app.GetMem(), Disk: app.GetDisk()}
 		preflight.ExplainShortage(ctx, leader, e, demand, allows)
 	}
+	if app.IsAsleep() { // A visit of its working domains would wake it.
+		app.Domains = slices.DeleteFunc(app.Domains, func(d *pb.DomainStatus) bool { return len(d.Problems) == 0 })
+	}
 	explainDomains(ctx, e, app.Domains)
 	e.Summary += app.route
 	explainClosedPorts(ctx, e, app.App, leader)
