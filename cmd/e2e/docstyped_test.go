@@ -24,8 +24,8 @@ func typed(line string) string {
 		return "grep -q program.Main main.go"
 	case isTroupe && words[1] == "simulate" && !strings.Contains(line, "--seed="):
 		return strings.Replace(line, "simulate", "simulate --seed=1", 1) // a fixed seed, so that failures are caused by changes
-	case strings.HasPrefix(line, "sudo troupe local "): // The machine's user is root.
-		return "serve " + strings.TrimPrefix(line, "sudo ")
+	case strings.HasPrefix(line, "sudo $(which troupe) local "): // The machine's user is root.
+		return "serve troupe " + strings.Join(words[3:], " ")
 	case taskCommand.MatchString(line):
 		return taskCommand.ReplaceAllString(line, "in-ci ")
 	case isTroupe && slices.Contains([]string{"master", "agent", "marathon", "chronos", "local", "dns", "lb"}, words[1]) && words[2] != "import" && !slices.Contains(words, "--"):

@@ -326,8 +326,8 @@ func TestPostgreSQLMajorUpgrade(t *testing.T) {
 	h.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	h.await(installation, "troupe app list", "^")
 	h.MustRun(asUser("echo DB_PASSWORD=sesame > .env; sed s/postgres:17/postgres:15/ > compose.yaml <<'END'\n" + firstYAML(t, "data") + "END"))
-	apply := func() {
-		h.enter(databaseProcedures, "troupe apply compose.yaml")
+	apply := func(command string) {
+		h.do(command)
 		h.enter(databaseProcedures, "until troupe exec shop/db -- pg_isready --host=localhost; do sleep 1; done")
 	}
 	check := func(version string) {
@@ -336,18 +336,18 @@ func TestPostgreSQLMajorUpgrade(t *testing.T) {
 			t.Fatalf("the version and the number of rows are %s, want %s and 1000", got, version)
 		}
 	}
-	apply()
+	apply("troupe apply compose.yaml")
 	h.MustRun(`troupe exec shop/db -- psql --username=postgres --command='CREATE USER shop' --command='CREATE DATABASE shop OWNER shop' &&
 		troupe exec shop/db -- psql --username=shop --command='CREATE TABLE rows AS SELECT generate_series(1, 1000)'`)
 	check("15")
 
 	h.enter(databaseProcedures, "troupe exec shop/db -- pg_dumpall --username=postgres > all.sql")
 	h.MustRun(asUser("sed --in-place=.former 's/postgres:15/postgres:17/; s/data:/data17:/' compose.yaml"))
-	apply()
+	apply(shown(t, databaseProcedures, "troupe apply compose.yaml --accept=leave-data:/shop/data"))
 	h.enter(databaseProcedures, "grep -vx 'CREATE ROLE postgres;' all.sql | troupe exec -i shop/db -- psql --username=postgres --set=ON_ERROR_STOP=1")
 	check("17")
 
 	h.MustRun(asUser("mv compose.yaml.former compose.yaml"))
-	apply()
+	apply("troupe apply compose.yaml --accept=leave-data:/shop/data17")
 	check("15")
 }

@@ -48,7 +48,7 @@ func TestPostgreSQLFromOneCopy(t *testing.T) {
 		"troupe app stop shop/db",
 		"troupe volume backup shop/data single.tar",
 		"troupe app delete shop/db",
-		"troupe apply compose.yaml",
+		"troupe apply compose.yaml --accept=leave-data:/shop/data",
 		"troupe volume restore shop/db-0 single.tar --whole_set",
 	} {
 		t.Log(h.do("cd shop && export PATRONI_IMAGE=patroni && " + shown(t, databaseProcedures, command)))
