@@ -8,6 +8,7 @@ package observer
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -60,6 +61,8 @@ type Tree struct {
 	Actors []Actor `json:"actors"`
 	// Omitted counts the actors beyond the limit. The roots and the actors with the longest mailboxes and most restarts remain.
 	Omitted int `json:"omitted,omitempty"`
+	// Counters contains the sums of Context.Count. The limit applies to them too, in the order of their names.
+	Counters map[string]int64 `json:"counters,omitempty"`
 }
 
 // Actor is a live.Status for clients.
@@ -91,7 +94,13 @@ func (o *Observer) tree(limit int) Tree {
 		})
 	}
 	slices.SortFunc(all, func(a, b Actor) int { return strings.Compare(a.Name, b.Name) })
-	return Tree{all, omitted}
+	counters := o.node.Counters()
+	if limit > 0 && len(counters) > limit {
+		for _, name := range slices.Sorted(maps.Keys(counters))[limit:] {
+			delete(counters, name)
+		}
+	}
+	return Tree{all, omitted, counters}
 }
 
 func byImportance(a, b live.Status) int {

@@ -71,8 +71,9 @@ type tree struct {
 }
 
 type observed struct {
-	Actors  []json.RawMessage `json:"actors"`
-	Omitted int               `json:"omitted,omitempty"`
+	Actors   []json.RawMessage `json:"actors"`
+	Omitted  int               `json:"omitted,omitempty"`
+	Counters map[string]int64  `json:"counters,omitempty"`
 }
 
 // The processes of a framework share a number of actors, so that its programs don't determine the master's memory.

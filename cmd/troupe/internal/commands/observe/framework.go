@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -80,6 +81,9 @@ func (f program) list(ctx context.Context) (cli.Listed, error) {
 			row.host = process.Host
 			rows, listed.Names = append(rows, row), append(listed.Names, row.Name)
 		}
+		if len(process.Counters) > 0 {
+			fmt.Fprintf(&notes, "Counters of %s: %s\n", process, formatCounters(process.Counters))
+		}
 		if process.Error != "" {
 			fmt.Fprintf(&notes, "The actors of %s are missing: %s.\n", process, cli.Printable(process.Error))
 		} else if process.Omitted > 0 {
@@ -93,6 +97,14 @@ func (f program) list(ctx context.Context) (cli.Listed, error) {
 		return err
 	}
 	return listed, err
+}
+
+func formatCounters(counters map[string]int64) string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(counters)) {
+		pairs = append(pairs, fmt.Sprint(cli.Printable(name), "=", counters[name]))
+	}
+	return strings.Join(pairs, " ")
 }
 
 // record records the current processes at the same time, each into a file of a new folder.
