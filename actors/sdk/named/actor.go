@@ -90,10 +90,9 @@ func Durable[S actors.Message](receive func(c *Context, state S, msg actors.Mess
 // InMemory returns a kind that never waits for the store. Its state is empty again after a panic, an idle stop, or a move to another
 // host. During a partition, two activations of a name can respond.
 func InMemory[S actors.Message](receive func(c *Context, state S, msg actors.Message)) Kind {
-	var none S
-	stateType := none.ProtoReflect().Type()
+	var none S // Its type isn't registered yet while the variables of its package are initialized.
 	return Kind{
-		newState: func() actors.Message { return stateType.New().Interface() },
+		newState: func() actors.Message { return none.ProtoReflect().Type().New().Interface() },
 		receive:  func(c *Context, state, msg actors.Message) { receive(c, state.(S), msg) },
 	}
 }
