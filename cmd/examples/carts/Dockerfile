@@ -1,0 +1,3 @@
+FROM busybox
+COPY carts /carts
+CMD ["/carts"]
