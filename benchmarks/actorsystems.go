@@ -64,10 +64,8 @@ func (troupeReceiver) Receive(ctx actors.Context, msg actors.Message) {
 
 // remoteActors is an actor system with protoactor's remote. It has the default settings, apart from TLS 1.3 as in Troupe.
 var remoteActors = newRole("remote-actors", func(_ context.Context, receiver string) {
-	quiet := actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(slog.DiscardHandler) })
-	system, encryption := actor.NewActorSystem(quiet), credentials.NewTLS(selfSignedTLS())
-	remote.NewRemote(system, remote.Configure("127.0.0.1", 0,
-		remote.WithServerOptions(grpc.Creds(encryption)), remote.WithDialOptions(grpc.WithTransportCredentials(encryption)))).Start()
+	system := quietActorSystem()
+	remote.NewRemote(system, encryptedRemote()).Start()
 	if receiver == "" {
 		must(system.Root.SpawnNamed(actor.PropsFromFunc(remoteReceiver), "receiver"))
 		tell(system.Address())
@@ -78,6 +76,16 @@ var remoteActors = newRole("remote-actors", func(_ context.Context, receiver str
 		system.Root.Spawn(actor.PropsFromFunc(remoteSender(p, actor.NewPID(receiver, "receiver"))))
 	})
 })
+
+func quietActorSystem() *actor.ActorSystem {
+	return actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(slog.DiscardHandler) }))
+}
+
+func encryptedRemote() *remote.Config {
+	encryption := credentials.NewTLS(selfSignedTLS())
+	return remote.Configure("127.0.0.1", 0,
+		remote.WithServerOptions(grpc.Creds(encryption)), remote.WithDialOptions(grpc.WithTransportCredentials(encryption)))
+}
 
 func remoteSender(p *pacer, receiver *actor.PID) actor.ReceiveFunc {
 	return func(ctx actor.Context) {

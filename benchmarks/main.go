@@ -42,6 +42,7 @@ var benchmarks = []benchmark{
 	{"snapshot", "the pause of an app while its volume is copied, and the time of a snapshot next to restic alone (root)", measureSnapshot},
 	{"move", "the time and the downtime of moving PostgreSQL to another agent, next to two passes of rsync (root)", measureMove},
 	{"actors", "messages between the actors of two processes, beside protoactor's remote", measureActors},
+	{"named", "named actors beside protoactor's cluster and pgbench, and the memory of a million", measureNamed},
 	{"offers", "offers per second that frameworks receive and decode", measureOffers},
 	{"allocation", "one cycle of the allocator over all agents", measureAllocation},
 	{"tasks", "tasks per second from offer to acknowledged final status", measureTasks},
