@@ -37,6 +37,10 @@ func TestComposePreview(t *testing.T) {
 	p.await("pagesesamehellopagenightly", "job", "logs", "shop_report")
 	p.succeeds("pagesesamehellopagenightly", "logs", "shop/report")
 	p.await("shop_report \\| pagesesamehellopagenightly", "logs", "shop", "--since=1h30m")
+	p.succeeds("", "job", "add", "greet", "--schedule=30 2 1 1 *", "--command=true", "--env=WORD=a b", "--mem=1GB")
+	p.succeeds(`(?s)"mem": *1024\b`, "job", "list", "-o", "json")
+	p.succeeds(`"name": *"WORD",\s*"value": *"a b"`, "job", "list", "-o", "json")
+	p.succeeds("", "job", "delete", "greet")
 	p.await(`HOST +APP OR JOB\n(?s:.*) /shop/web\n`, "ps")
 
 	// The service becomes an app and a job again, with its volume and without --prune. The app starts after the end of the run.

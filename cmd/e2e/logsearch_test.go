@@ -28,6 +28,8 @@ func TestLogsOfForgottenTasks(t *testing.T) {
 	await("ops", "blog-output", "app", "logs", "blog/web")
 	c.must(t, "ops", "app", "update", "shop/web", "--command=echo second-output; exec sleep 1000", "--detach")
 	await(viewer, `^\S+ \| shop-output\n\S+ \| second-output\n$`, "app", "logs", "shop/web", "--grep=output")
+	await(viewer, `/shop/web \| second-output\n`, "logs", "shop")
+	await(viewer, `/shop/web \| second-output\n`, "app", "logs", "--group=shop")
 	c.must(t, "ops", "app", "delete", "--force", "shop/web")
 	eventually(t, "the advice for a deleted app", func() error {
 		for _, args := range [][]string{{"app", "logs", "/shop/web"}, {"why", "/shop/web"}} {
