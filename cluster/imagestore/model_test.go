@@ -21,7 +21,11 @@ import (
 )
 
 // Users push, deploy, delete and prune images, while masters crash, are cut off, and lose their disks or return to backups.
-// docs/frameworks/testing.md lists the checks.
+// The checks are:
+//
+//   - acknowledged: after the loss of any minority, a tag names its last acknowledged push or a concurrent one, with all files,
+//     unless a request has released it
+//   - referenced: the same applies to each tag and digest that a definition names, whatever is deleted, pruned or expired
 func TestModel(t *testing.T) { modeltest.Check(t, modelBug{}.run) }
 
 // modelBug is an error in the store, or in what its master provides. It exists only in this test.

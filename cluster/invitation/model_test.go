@@ -24,7 +24,10 @@ import (
 )
 
 // Hosts join, renew their certificates and are revoked, while masters crash, are cut off and fail over, and while the registry
-// and the masters' directories return to backups. docs/frameworks/testing.md lists the checks.
+// and the masters' directories return to backups. The checks are:
+//
+//   - revoked: a master that has received a revocation, or was elected after it, refuses all that the host has got with earlier invitations
+//   - spread: after the faults, all masters do
 func TestModel(t *testing.T) { modeltest.Check(t, modelBug{}.run) }
 
 // modelBug is an error in a master. It exists only in this test.

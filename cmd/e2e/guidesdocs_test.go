@@ -93,7 +93,7 @@ var packaged = map[string]string{
 		troupe app run shop/web --command='echo ERROR; exec sleep 1000' --cpus=0.1 --mem=32
 		troupe job add backup --schedule='30 2 * * *' --command='echo denied'
 		troupe job run backup`,
-	"mesos":          "",
+	"migration":      "",
 	"mesos-security": "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
 	"network":        imageArchives + services("marathon"),
 	"operating":      services("marathon"),
@@ -217,10 +217,11 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		mkdir -p /etc/marathon; echo secret > /etc/marathon/password
 		troupe cert --dir=keys old
 		openssl pkcs12 -export -in keys/old.crt -inkey keys/old.key -passout pass:secret -out /etc/marathon/keystore.p12`,
-	"observing": "serve troupe local --marathon\nuntil troupe app list; do sleep 0.1; done",
 	"python": `serve troupe local
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,
-	"traces": "troupe local --trace=DIR -- sh -c 'echo hello'",
+	"traces": `troupe local --trace=DIR -- sh -c 'echo hello'
+		serve troupe local --marathon
+		until troupe app list; do sleep 0.1; done`,
 }
 
 const installHAProxy = "ln -s /usr/local/lib/troupe-haproxy/usr/sbin/haproxy /usr/local/sbin\n"

@@ -73,7 +73,7 @@ func TestTestsInDocsExist(t *testing.T) {
 			}
 		}
 	}
-	if named < 20 {
-		t.Errorf("only %d tests are mentioned; check the pattern", named)
+	if named == 0 {
+		t.Error("no test is mentioned; check the pattern")
 	}
 }

@@ -42,7 +42,9 @@ func TestIndexListsAllPages(t *testing.T) {
 // budgets has the maximum number of words in each part of the manual, as wc counts them.
 var budgets = map[string]int{
 	"docs/README.md":   400,
+	"docs/frameworks/": 11_300,
 	"docs/guide/":      9_800,
+	"docs/mesos/":      9_000,
 	"docs/operations/": 11_500,
 	"docs/reference/":  33_000,
 }

@@ -33,7 +33,7 @@ func (i injection) register(runtime *live.Node, kinds map[actors.Kind]actors.Spe
 	}
 }
 
-// endHandler is called when an actor or adapter ends that its owner requires. See docs/frameworks/supervision.md for the
+// endHandler is called when an actor or adapter ends that its owner requires. See docs/frameworks/architecture.md for the
 // consequences.
 type endHandler func(reason error)
 

@@ -77,7 +77,7 @@ func TestPackages(t *testing.T) {
 				m.MustRun("cat /" + library + " && apt-get purge -y mesos") // which must not delete any files of this package
 			} else {
 				m.MustRun("echo library > /" + library)
-				m.MustRun(shown(t, "mesos", "sudo mkdir -p /usr/local/lib/mesos && sudo cp --archive /usr/lib/libmesos*.so /usr/local/lib/mesos"))
+				m.MustRun(shown(t, "migration", "sudo mkdir -p /usr/local/lib/mesos && sudo cp --archive /usr/lib/libmesos*.so /usr/local/lib/mesos"))
 				m.MustRun("cat /usr/local/lib/mesos/libmesos-1.11.0.so")
 				m.MustRun(format.install)
 			}

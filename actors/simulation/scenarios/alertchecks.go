@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// The checks of alerts compare the messages that receivers get with the subjects. docs/frameworks/testing.md lists them.
+// The checks of alerts compare the messages that receivers get with the subjects. doc.go lists them.
 
 const (
 	// announceTime is how long a master can observe a problem before its alert must be firing. The time restarts with each term, when an

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// The checks see the jobs and their results, but not the snapshotter's state. docs/frameworks/testing.md lists them.
+// The checks see the jobs and their results, but not the snapshotter's state. doc.go lists them.
 
 func (w *snapshotWorkload) fail(check, format string, args ...any) {
 	w.cluster.World.Fail(fmt.Errorf("%s: %s", check, fmt.Sprintf(format, args...)))

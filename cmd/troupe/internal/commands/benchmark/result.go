@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// result is the output of `troupe benchmark offers`; docs/frameworks/benchmark.md describes its fields.
+// result is the output of `troupe benchmark offers`; docs/frameworks/simulation.md describes its fields.
 type result struct {
 	Agents            int            `json:"agents"`
 	Seconds           float64        `json:"seconds"`

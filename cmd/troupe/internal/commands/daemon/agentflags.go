@@ -90,7 +90,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	set.TextFunc("secret_resolver", "", "first source of secrets for tasks: "+secret.Help(), flags.Into(&options.Secrets, secret.New))
 
 	set.Section("Isolation")
-	set.TextVar(&options.Isolation, "isolation", "isolators for containers, comma-separated (see docs/reference/containers.md); auto: all that the host supports")
+	set.TextVar(&options.Isolation, "isolation", "isolators for containers, comma-separated (see docs/mesos/isolators.md); auto: all that the host supports")
 	set.BoolVar(&options.IPC.Alone, "disallow_sharing_agent_ipc_namespace", "reject tasks that request the host's IPC namespace (with namespaces/ipc)")
 	set.BytesVar(&options.IPC.ShmSize, "default_container_shm_size", "size of /dev/shm in containers with their own IPC namespace (with namespaces/ipc; default: half of the memory)")
 	set.BoolVar(&options.PID.Alone, "disallow_sharing_agent_pid_namespace", "reject tasks that request the host's PID namespace (with namespaces/pid)")

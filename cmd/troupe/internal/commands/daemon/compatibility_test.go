@@ -16,19 +16,14 @@ import (
 )
 
 // generatedHead is the beginning of the table in docs/mesos/compatibility.md that this test generates.
-const generatedHead = "| program | flags or calls | in Troupe |\n|---|---|---|\n"
+const generatedHead = "| program | rejected flags and calls |\n|---|---|\n"
 
-// docs/mesos/compatibility.md lists all flags and calls that differ from those of the original programs. All flags of Mesos are
+// docs/mesos/compatibility.md lists the flags and calls of the original programs that are rejected. All flags of Mesos are
 // defined, so that none is rejected without a reason.
 func TestCompatibilityPage(t *testing.T) {
 	var rows []string
-	row := func(area, effect, reason string, names []string) {
-		if reason != "" {
-			effect += ": " + reason
-		}
-		if len(names) > 0 {
-			rows = append(rows, fmt.Sprintf("| %s | `%s` | %s |", area, strings.Join(names, "`, `"), effect))
-		}
+	row := func(area string, names []string) {
+		rows = append(rows, fmt.Sprintf("| %s | `%s` |", area, strings.Join(names, "`, `")))
 	}
 	original := originalFlags(t)
 	for _, program := range []struct {
@@ -40,18 +35,15 @@ func TestCompatibilityPage(t *testing.T) {
 		{"agent", unusedByAgent, func(set *flags.Set) { newAgentFlags(set) }},
 		{"Marathon", unusedByMarathon, nil}, {"Chronos", unusedByChronos, nil}, {"marathon-lb", unusedByBalancer, nil},
 	} {
-		unused := map[string]bool{}
+		var rejected []string
 		for _, group := range program.unused {
-			names := slices.Sorted(maps.Keys(group.Defaults))
-			effect := "no effect"
-			if group.Rejected {
-				effect = "rejected"
+			for _, name := range slices.Sorted(maps.Keys(group.Defaults)) {
+				if group.Rejected {
+					rejected = append(rejected, "--"+name)
+				}
 			}
-			for i, name := range names {
-				unused[name], names[i] = true, "--"+name
-			}
-			row(program.area, effect, group.Reason, names)
 		}
+		row(program.area, rejected)
 		if program.define == nil {
 			continue
 		}
@@ -62,15 +54,8 @@ func TestCompatibilityPage(t *testing.T) {
 				t.Errorf("the flag --%s of the Mesos %s is not defined", name, program.area)
 			}
 		}
-		var added []string
-		set.VisitAll(func(flag *pflag.Flag) {
-			if !flag.Hidden && !unused[flag.Name] && !slices.Contains(original[program.area], flag.Name) {
-				added = append(added, "--"+flag.Name)
-			}
-		})
-		row(program.area, "only in Troupe", "", added)
 	}
-	row("agent", "rejected with status 501", "storage resource providers are not supported", operator.UnsupportedAgentCalls())
+	row("the agent's API", operator.UnsupportedAgentCalls())
 
 	const path = "../../../../../docs/mesos/compatibility.md"
 	content, err := os.ReadFile(path)

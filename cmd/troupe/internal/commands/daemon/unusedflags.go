@@ -12,7 +12,7 @@ import (
 )
 
 // The following tables contain all flags of the original programs that Troupe doesn't use. docs/mesos/compatibility.md lists
-// them; update it with `task rewrite`. When a feature is implemented, move its flags from here to the daemon's
+// the rejected ones; update it with `task rewrite`. When a feature is implemented, move its flags from here to the daemon's
 // definitions. Security-related flags must be listed even without a default, since unknown environment variables are
 // ignored.
 
