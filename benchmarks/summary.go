@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -11,18 +10,15 @@ import (
 const (
 	resultsPage = "benchmarks/README.md"
 	readmePage  = "README.md"
-	summaryHead = "| measured | result | peer | method |\n|---|---|---|---|\n"
+	summaryHead = "| measured | Troupe | peer |\n|---|---|---|\n"
 )
 
 // headlines are the figures in the README. Each repeats the row of resultsPage with this name.
 var headlines = []struct{ label, row string }{
-	{"a new service from an image that is already unpacked, until it answers", "submit until the service answers"},
-	{"allocation over 10,000 agents and 500 frameworks", "all offered: 10000 agents, 500 frameworks"},
-	{"offers received and decoded by clients", "offers received, HTTP with protobuf"},
-	{"tasks from offer to acknowledged final status, synced to disk", "tasks from offer to acknowledged `TASK_FINISHED`, updates synced to disk"},
-	{"failover from a killed leader to the next offer, 1,000 agents", "built-in quorum: `kill -9` of the leader until the next leader's first offer"},
-	{"memory of an idle master", "idle master, RSS"},
-	{"memory of an idle agent", "idle agent, RSS"},
+	{"a new service from an unpacked image, until it answers", "submit until the service answers"},
+	{"a rolling update of 20 instances", "rolling update of 20, 5 at a time"},
+	{"200 short tasks", "200 short tasks from an image"},
+	{"memory of idle daemons", "memory of all daemons without instances, PSS"},
 }
 
 // writeSummary updates the figures in the README.
@@ -55,19 +51,15 @@ func summarize(repository string) (string, error) {
 		if !found {
 			return "", fmt.Errorf("%s has no row %q", resultsPage, headline.row)
 		}
-		cells := strings.SplitN(row, " | ", 4)
-		method, _, _ := strings.Cut(cells[1], "; CPU time")
-		table += fmt.Sprintf("| %s | %s | %s | %s |\n", headline.label, cells[0], cmp.Or(cells[2], lead(row)), method)
+		result, _, _ := strings.Cut(row, " | ")
+		peer := leadRow.FindStringSubmatch(row)
+		if peer == nil {
+			return "", fmt.Errorf("%s has no peer after the row %q", resultsPage, headline.row)
+		}
+		table += fmt.Sprintf("| %s | %s | %s: %s |\n", headline.label, result, peer[1], peer[2])
 	}
 	return before + table + "\n" + after, nil
 }
 
-var leadRow = regexp.MustCompile(`^.*\n(?:\| lead over ` + formerName + `.*\n)?\| lead over (\w+) \| (\S+) \|`)
-
-// lead returns the lead over a peer that follows the first of these rows, or nothing.
-func lead(rows string) string {
-	if found := leadRow.FindStringSubmatch(rows); found != nil {
-		return found[2] + " as fast as " + found[1]
-	}
-	return ""
-}
+// leadRow matches the name and the result of the peer that follows a row.
+var leadRow = regexp.MustCompile(`^.*\n(?:\| lead over ` + formerName + `.*\n)?\| lead over (\w+) \| \S+ \| ([^;|]*[^;| ])`)
