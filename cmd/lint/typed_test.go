@@ -16,7 +16,8 @@ import (
 // arguments. The command follows the page.
 var pageArgument = map[string]int{"shown": 1, "inProd": 1, "enter": 0, "await": 0}
 
-// The tests of cmd/package fail if a page lacks a command that they type. Most of them are slow, so this test finds these commands in their source.
+// The tests of cmd/package fail if a page lacks a command that they type. Most of them are slow, so this test finds
+// these commands in their source.
 func TestPagesHaveTheTypedCommands(t *testing.T) {
 	pages := map[string]string{}
 	for path, text := range manualPages(t) {
@@ -27,7 +28,7 @@ func TestPagesHaveTheTypedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	positions, global := token.NewFileSet(), texts{}
-	var functions []*ast.FuncDecl
+	files := map[*ast.FuncDecl]*ast.File{}
 	for _, path := range paths {
 		file, err := parser.ParseFile(positions, path, nil, parser.SkipObjectResolution)
 		if err != nil {
@@ -35,15 +36,20 @@ func TestPagesHaveTheTypedCommands(t *testing.T) {
 		}
 		for _, declaration := range file.Decls {
 			if function, is := declaration.(*ast.FuncDecl); is {
-				functions = append(functions, function)
+				files[function] = file
 			} else {
 				ast.Inspect(declaration, global.declare)
 			}
 		}
 	}
 	checked := 0
-	for _, function := range functions {
+	for function := range files {
 		scope := maps.Clone(global)
+		if parameters := function.Type.Params.List; len(parameters) > 0 && function.Recv != nil { // A method can pass its command on.
+			if names := parameters[len(parameters)-1].Names; len(names) > 0 {
+				scope[names[len(names)-1].Name] = global.lastArguments(function.Name.Name, files[function])
+			}
+		}
 		ast.Inspect(function, func(node ast.Node) bool {
 			page, command := lookup(node)
 			for _, name := range scope.of(page) {
@@ -94,6 +100,18 @@ func (known texts) declare(node ast.Node) bool {
 		}
 	}
 	return true
+}
+
+// lastArguments returns the constants that a file passes to a method as its last argument.
+func (known texts) lastArguments(method string, file *ast.File) (values []string) {
+	for node := range ast.Preorder(file) {
+		if call, is := node.(*ast.CallExpr); is && len(call.Args) > 0 {
+			if selected, is := call.Fun.(*ast.SelectorExpr); is && selected.Sel.Name == method {
+				values = slices.Concat(values, known.of(call.Args[len(call.Args)-1]))
+			}
+		}
+	}
+	return values
 }
 
 // of returns the possible values of an expression, or none if they aren't constant.

@@ -162,7 +162,8 @@ func observe(t *testing.T, runner *containerizers.Composing, order *local.Launch
 	return observed
 }
 
-// knownDifferences matches the observations in which the engines differ on purpose. docs/reference/containers.md lists them for users.
+// knownDifferences matches the observations in which the engines differ on purpose.
+// docs/reference/containers.md lists them for users.
 var knownDifferences = regexp.MustCompile("^(" + strings.Join([]string{
 	"env MESOS_.*", "env LIBPROCESS_IP", // Frameworks use them, and only an engine has names of containers.
 	"mount /volume",                                                                                    // The data of an image's VOLUME would be lost with the task anyway.
