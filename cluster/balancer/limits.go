@@ -102,11 +102,23 @@ type clientConnection struct {
 	// needsAlert means that the end of TLS would end the body of the current response.
 	needsAlert atomic.Bool
 	once       sync.Once
+	// isMultiplexed means that it has had a request with HTTP/2. Its writes then go through batch.
+	isMultiplexed atomic.Bool
+	batch         batchWriter
+}
+
+// Write implements net.Conn.
+func (c *clientConnection) Write(data []byte) (int, error) {
+	if c.isMultiplexed.Load() {
+		return c.batch.write(c.TCPConn, data)
+	}
+	return c.TCPConn.Write(data)
 }
 
 // Close implements net.Conn.
 func (c *clientConnection) Close() error {
 	c.once.Do(func() {
+		c.batch.finish(c.TCPConn)
 		c.all.openMu.Lock()
 		delete(c.all.open, c)
 		c.all.openMu.Unlock()
@@ -168,6 +180,7 @@ func (a *connections) admit(conn *net.TCPConn) *clientConnection {
 	}
 	if !a.acquire(c.client) {
 		if idle := a.findIdle(c.client); idle != nil {
+			idle.TCPConn.Close() // The new connection must not wait for its last batch.
 			idle.Close()
 		}
 		if !a.acquire(c.client) {

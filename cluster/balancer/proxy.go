@@ -205,6 +205,9 @@ func (p *Proxy) Report(to *pb.FetchRoutes) {
 // ServeHTTP implements http.Handler.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	o := &outcome{ResponseWriter: w, began: time.Now(), client: p.clientOf(r)}
+	if r.ProtoMajor > 1 {
+		r.Context().Value(connectionKey{}).(*clientConnection).isMultiplexed.Store(true)
+	}
 	if p.accessLog != nil {
 		defer p.accessLog.add(r, o)
 	}
