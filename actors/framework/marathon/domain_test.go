@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +28,7 @@ import (
 //	                      instance on a host as busy or down, or its version as failing.
 //	                      With hanging=HOST, only that instance fails. errors=N and canary-errors=N are those of 20 requests to the
 //	                      versions on the hosts one and two. limited=APP has exceeded its share.
+//	                      tcp=PORT+PORT are its open TCP ports, and another program has occupied=PORT.
 //	                      idle=APP and waiting=APP report the requests of an app that can sleep. With slow, it receives no response.
 //	ports [refused|silent]
 //	                      sets how the routed ports of instances respond; by default, they accept connections
@@ -65,13 +67,19 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
 		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy")}, durationpb.New(time.Minute)
 		next.Recovered = strings.Fields(argument(t, d, "recovered"))
+		for name, ports := range map[string]*[]int32{"tcp": &next.Balancer.TcpPorts, "occupied": &next.Balancer.OccupiedPorts} {
+			for text := range strings.FieldsSeq(strings.ReplaceAll(argument(t, d, name), "+", " ")) {
+				port, _ := strconv.Atoi(text)
+				*ports = append(*ports, int32(port))
+			}
+		}
 		next.Limited = strings.Fields(argument(t, d, "limited"))
 		next.Idle, next.Waiting = strings.Fields(argument(t, d, "idle")), strings.Fields(argument(t, d, "waiting"))
 		e.slow[host] = d.HasArg("slow")
 		if d.HasArg("closed") {
 			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
 		}
-		next.Busy = []string{e.addresses[argument(t, d, "busy")]}
+		next.Busy = strings.Fields(e.addresses[argument(t, d, "busy")])
 		for name := range strings.SplitSeq(argument(t, d, "down"), "+") {
 			next.Down = append(next.Down, e.addresses[name])
 		}
@@ -187,7 +195,7 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 			line += " only"
 		}
 		for _, route := range fetched.Routes {
-			for _, d := range slices.Concat(route.Domains, route.ExtendedDomains) {
+			for _, d := range slices.Concat(route.Domains, route.ExtendedDomains, route.TcpDomains) {
 				if last.Balancer.Haproxy && !slices.Contains(route.Domains, d) {
 					continue
 				}
@@ -196,6 +204,7 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 					line += "(" + strings.Join(rules, " ") + ")"
 				}
 				line += map[bool]string{true: "(denied)"}[d.Denied] + map[bool]string{true: "(hsts)"}[d.Hsts]
+				line += map[bool]string{true: "(proxy)"}[d.Tcp.GetProxyProtocol()] + map[bool]string{true: "(exclusive)"}[d.Tcp.GetExclusive()]
 				for n, address := range d.Backends {
 					at, _, _ := strings.Cut(address, ":")
 					w.entry.addresses[at], w.entry.versions[at] = address, &pb.TrafficCounts{AppId: route.AppId, Version: d.Versions[n]}
