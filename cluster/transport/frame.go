@@ -235,7 +235,7 @@ func (l queuedMessage) appendTo(b []byte) []byte {
 	return append(appendLength(append(b, bytesTag(letterMessage)), len(l.message)), l.message...)
 }
 
-// appendContinuation appends only the message as an item. This saves a fifth of both nodes' time for small messages.
+// appendContinuation appends only the message as an item. This saves a seventh of the time for small messages.
 func (l queuedMessage) appendContinuation(b []byte) []byte {
 	return append(appendItemHead(b, itemContinuation, len(l.message)), l.message...)
 }
