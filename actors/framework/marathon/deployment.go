@@ -365,7 +365,7 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 	case action.GetAction() == scaleApplication && rollout.IsInterrupted(a.record.Rollout):
 	case a.holdsSlots():
 		return true
-	case action.GetAction() != scaleApplication || a.current().GetEveryAgent() || a.hasOldInstances():
+	case action.GetAction() != scaleApplication, a.current().GetEveryAgent(), a.hasOldInstances(), rollout.IsUndecided(a.record.Rollout):
 		return !m.isUpdated(a)
 	}
 	return !rollout.HasSize(a.record.Rollout, m.describe(a))

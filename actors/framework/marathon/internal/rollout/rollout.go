@@ -106,6 +106,12 @@ func IsInterrupted(r *pb.RolloutRecord) bool {
 	return r.GetReason() == pb.RolloutRecord_SCALED_DOWN && Count(r.Held) >= int(r.Size)
 }
 
+// IsUndecided reports whether a deployment that only scales an app must also await its update, which couldn't time out without one. An
+// eager rollout isn't awaited, as in the original Marathon.
+func IsUndecided(r *pb.RolloutRecord) bool {
+	return r.GetPhase() == pb.RolloutRecord_PROGRESSING && !r.Eager
+}
+
 // HasSize reports whether the surplus instances of an app have ended, and the added ones are ready. It doesn't wait for older instances:
 // one that is unhealthy or fails repeatedly would prevent scaling.
 func HasSize[I Instance](r *pb.RolloutRecord, app App[I]) bool {
