@@ -165,10 +165,16 @@ func observe(t *testing.T, runner *containerizers.Composing, order *local.Launch
 // knownDifferences matches the observations in which the engines differ on purpose.
 // docs/reference/containers.md lists them for users.
 var knownDifferences = regexp.MustCompile("^(" + strings.Join([]string{
-	"env MESOS_.*", "env LIBPROCESS_IP", // Frameworks use them, and only an engine has names of containers.
-	"mount /volume",                                                                                    // The data of an image's VOLUME would be lost with the task anyway.
-	"size /dev/shm",                                                                                    // It counts toward the memory limit.
-	"mount /proc/interrupts", "mount /proc/key-users", "mount /sys/devices/.*", "mount /sys/fs/cgroup", // They describe the host.
-	"mount /sbin/docker-init", // The shim provides this process.
-	`bridge resolv\.conf .*`,  // Docker replaces a name server on loopback with public ones.
+	// Frameworks use them, and only an engine has names of containers.
+	"env MESOS_.*", "env LIBPROCESS_IP",
+	// The data of an image's VOLUME would be lost with the task anyway.
+	"mount /volume",
+	// It counts toward the memory limit.
+	"size /dev/shm",
+	// They describe the host.
+	"mount /proc/interrupts", "mount /proc/key-users", "mount /sys/devices/.*", "mount /sys/fs/cgroup",
+	// The shim provides this process.
+	"mount /sbin/docker-init",
+	// Docker replaces a name server on loopback with public ones.
+	`bridge resolv\.conf .*`,
 }, "|") + ")$")
