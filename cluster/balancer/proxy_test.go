@@ -79,7 +79,8 @@ func serveRoutes(t *testing.T, change func(*Server), routes ...*pb.Route) *fixtu
 	ctx, stop := context.WithCancel(t.Context())
 	running.Go(func() { server.Run(ctx) })
 	t.Cleanup(running.Wait)
-	f := &fixture{t, plain.Addr().String(), secure.Addr().String(), stats.Addr().String(), &tls.Config{RootCAs: x509.NewCertPool(), ServerName: shop}, stop, server}
+	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: shop}
+	f := &fixture{t, plain.Addr().String(), secure.Addr().String(), stats.Addr().String(), config, stop, server}
 	f.tls.RootCAs.AppendCertsFromPEM(pem)
 	return f
 }

@@ -307,7 +307,8 @@ func checkDomainPort(p *refusal.Problems, definition *pb.App, spec ingress.Domai
 }
 
 func checkRoutingLabels(p *refusal.Problems, definition *pb.App, specs []ingress.Domain) {
-	for _, label := range []string{pb.CertificateLabel, pb.PasswordLabel, pb.AllowLabel, pb.StripPathLabel, pb.RedirectLabel, pb.CompressLabel} {
+	labels := []string{pb.CertificateLabel, pb.PasswordLabel, pb.AllowLabel, pb.StripPathLabel, pb.RedirectLabel, pb.CompressLabel}
+	for _, label := range labels {
 		at, value := "/labels/"+label, definition.GetLabels()[label]
 		var err error
 		switch {

@@ -368,7 +368,7 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 			}
 			if delay = symptomDelay; problem.Cause == notInHAProxy {
 				delay = haproxyDelay
-			} else if problem.Cause == requestsFailing || problem.Cause == ingress.InstanceFailing || problem.Cause == ingress.RequestsLimited {
+			} else if slices.Contains([]string{requestsFailing, ingress.InstanceFailing, ingress.RequestsLimited}, problem.Cause) {
 				delay = 0 // The balancer has waited, or already refuses visitors.
 			}
 			worst = &trouble.Trouble{

@@ -31,7 +31,10 @@ func (m *Marathon) checkOrigin(i *instance, def *pb.App, number, index *int32, n
 	for _, domain := range visitedDomains(def) {
 		ports := i.hostPorts(def)
 		routedIndex, routedNumber, found := portOfDomain(domain, def)
-		if !found || !domain.IsHTTP() || definition.PortInside(def, ports, routedNumber, routedIndex, "") != definition.PortInside(def, ports, number, index, name) {
+		if !found || !domain.IsHTTP() {
+			continue
+		}
+		if definition.PortInside(def, ports, routedNumber, routedIndex, "") != definition.PortInside(def, ports, number, index, name) {
 			continue
 		}
 		if origin = m.ingress.Scheme(def, domain) + "://"; !domain.IsWildcard() {

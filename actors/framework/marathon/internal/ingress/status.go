@@ -114,7 +114,7 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 		if !b.connected(now) {
 			continue
 		}
-		if m := g.roster.Get(key); m != nil && m.record.BlockedSince != 0 && !isLocal(served.Name) && blocks(m.record, served.Tcp.GetPort()) {
+		if m := g.roster.Get(key); m != nil && !isLocal(served.Name) && blocks(m.record, served.Tcp.GetPort()) {
 			found = append(found, &pb.DomainProblem{
 				Cause: "balancer_blocked", Text: blockedText(m.record), Advice: "Add a rule that accepts TCP to " + portList(m.record.BlockedPorts) + ".",
 			})

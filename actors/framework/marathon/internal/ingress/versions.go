@@ -79,7 +79,8 @@ func claimsOf(versions []*pb.App, isPending func(Domain) bool) (claims []claim) 
 func Serves(definition *pb.App, wanted Domain) (own Domain, found bool) {
 	for _, spec := range DomainsOf(definition) {
 		covers := spec.Key() == wanted.Key() || spec.covers(wanted) && (spec.Path == "" || definition.Labels[pb.StripPathLabel] != "true")
-		if covers && !spec.Redirect && spec.TLS == wanted.TLS && (!found || len(spec.Path) > len(own.Path)) {
+		isLonger := !found || len(spec.Path) > len(own.Path)
+		if covers && !spec.Redirect && spec.TLS == wanted.TLS && isLonger {
 			own, found = spec, true
 		}
 	}
@@ -108,7 +109,8 @@ func (r *route) addEntries(to *pb.Route, base *pb.Domain, target *Target, latest
 		entry.Denied = v.Unmet != ""
 		if target.IsTCP() {
 			own, _ := Serves(v.Definition, target.Domain)
-			entry.Tcp = &pb.TcpListener{Port: own.TCP, Tls: own.TLS, ProxyProtocol: own.ProxyProtocol, Exclusive: definition.HasPrimary(v.Definition)}
+			entry.Tcp = &pb.TcpListener{Port: own.TCP, Tls: own.TLS, ProxyProtocol: own.ProxyProtocol}
+			entry.Tcp.Exclusive = definition.HasPrimary(v.Definition)
 		}
 		for _, def := range []*pb.App{v.Definition, latest} {
 			if p := (password{def.Labels[pb.PasswordLabel], def.GetConfined()}); p.label != "" && entry.Password == "" && target.IsHTTP() {

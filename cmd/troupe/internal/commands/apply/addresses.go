@@ -30,7 +30,8 @@ func (p planner) reportDomains(ctx context.Context, out, warnings io.Writer, cha
 	var ids []string
 	for _, c := range changes {
 		isRouted := field(c.after, "labels", pb.DomainLabel) != nil || field(c.after, "tcp") != nil
-		if c.Kind == app && (c.isOne() || c.unfinished) && isRouted && !apps.IsStopped(c.after) {
+		isDeployed := c.isOne() || c.unfinished
+		if c.Kind == app && isDeployed && isRouted && !apps.IsStopped(c.after) {
 			ids = append(ids, c.ID)
 		}
 	}

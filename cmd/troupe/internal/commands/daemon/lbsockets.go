@@ -78,7 +78,8 @@ func (s *socketStore) takeInherited(address string, port uint16) *net.TCPListene
 	}
 	listener := s.inherited[at]
 	s.inherited = slices.Delete(s.inherited, at, at+1)
-	if has, wanted := listener.Addr().(*net.TCPAddr).IP, net.ParseIP(address); has.Equal(wanted) || has.IsUnspecified() && wanted.IsUnspecified() {
+	has, wanted := listener.Addr().(*net.TCPAddr).IP, net.ParseIP(address)
+	if has.Equal(wanted) || has.IsUnspecified() && wanted.IsUnspecified() {
 		return listener
 	}
 	listener.Close()
