@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -26,55 +28,70 @@ import (
 //go:embed schema.sql
 var schema string
 
-// change is the first statement, for two reasons. It locks the caller's lease before any other row, which prevents deadlocks. And it
-// is the large one, so a host that freezes while sending it holds no lock. Shards of expired leases are thus free from the next call on.
-const change = `
-with created as (
-	insert into "app".leases select $1, 1, $3, $4, now() where $2::bigint = 1 on conflict do nothing returning owner
-), advanced as (
-	update "app".leases set version = $2, host = $3, leaving = $4, renewed = now() where owner = $1 and version = $2 - 1 returning owner
-), changed as (
-	table created union all table advanced
-), released as (
-	delete from "app".shards where owner = (table changed) and shard not in (select unnest($5::int[]))
-), taken as (
-	insert into "app".shards
-	select shard, owner from changed, (select unnest($5) as shard except select shard from "app".shards) free
-	order by shard on conflict do nothing
-), writes as (
-	select kind, name, data from changed, unnest($6::text[], $7::bytea[], $8::bytea[]) as given (kind, name, data)
-), deleted as (
-	delete from "app".states where ctid = any (array(
-		select (select ctid from "app".states where (kind, name) = (writes.kind, writes.name)) from writes where data is null))
-)
-insert into "app".states select * from writes where data is not null on conflict (kind, name) do update set data = excluded.data`
+// The statements of a transaction, in their order.
+const (
+	create = `insert into "app".leases values ($1, 0, '', false, '{}', now()) on conflict do nothing`
 
-// renew usually writes nothing for a call that only reads, which then needs no fsync. A repetition of writes does write, and so waits
-// for the replicas, which its canceled attempt may not have done.
-const renew = `
+	// change or renew locks the caller's lease before any other row, which prevents deadlocks. change is the large statement, so a host
+	// that freezes while sending it holds no lock yet. It sets the shards to null if assign must compute them.
+	change = `
+with changed as (
+	update "app".leases set version = $2, host = $3, leaving = $4, renewed = now(), shards = case when $8 then shards end
+	where owner = $1 and version = $2::bigint - 1 returning 1
+)
+insert into "app".states select given.* from changed, unnest($5::text[], $6::bytea[], $7::bytea[]) as given
+on conflict (kind, name) do update set data = excluded.data`
+
+	deleteEmpty = `
+delete from "app".states where data = '' and ctid = any (array(
+	select (select ctid from "app".states where (kind, name) = (given.kind, given.name))
+	from unnest($1::text[], $2::bytea[]) as given (kind, name)))`
+
+	// renew usually writes nothing for a call that only reads, which then needs no fsync. A repetition of writes does write, and so waits
+	// for the replicas, which its canceled attempt may not have done.
+	renew = `
 update "app".leases set renewed = now()
 where owner = $1 and version = $2 and renewed < now() - case when $3 then interval '0' else interval '500 ms' end`
 
-// expire skips a lease that its owner is changing.
-const expire = `
+	// expire skips a lease that its owner is changing.
+	expire = `
 with recorded as (insert into "app".settings (shards) values ($3) on conflict do nothing)
 delete from "app".leases where owner in (
 	select owner from "app".leases where owner <> $1 and renewed < now() - $2::interval for update skip locked)`
 
-const (
-	readLeases = `
-select owner, version, host, leaving, array(select shard from "app".shards where owner = leases.owner order by shard)
-from "app".leases`
-	load = `
-select (select data from "app".states where (kind, name) = (wanted.kind, wanted.name))
-from unnest($1::text[], $2::bytea[]) with ordinality as wanted (kind, name, position) order by position`
+	// One host at a time runs assign.
+	lockShards = `select from "app".settings for update`
+	assign     = `
+update "app".leases set shards = array(select unnest($2::int[]) except select unnest(shards) from "app".leases where owner <> $1 order by 1)
+where owner = $1 and shards is null`
+
+	readTable = `select settings.shards, owner, version, host, leaving, leases.shards from "app".settings, "app".leases`
+	load      = `
+select (select data from "app".states where (kind, name) = (given.kind, given.name))
+from unnest($1::text[], $2::bytea[]) with ordinality as given (kind, name, position) order by position`
 )
+
+// upkeepInterval is how often a busy host looks for expired leases. Each statement costs PostgreSQL about as much as ten writes.
+const upkeepInterval = 250 * time.Millisecond
 
 // Store implements named.Store.
 type Store struct {
 	pool *pgxpool.Pool
 	// inSchema adapts a statement to the program.
 	inSchema *strings.Replacer
+	// previous is nil during a call and after a failed one, so that a repetition omits no statement.
+	previous atomic.Pointer[outcome]
+}
+
+// outcome is the lease after a successful call, and the time of the last upkeep. A version of a lease never changes.
+type outcome struct {
+	lease  *shards.Lease
+	upkeep time.Time
+}
+
+// keepsShards reports whether a request follows the outcome, which can be nil, and neither takes nor releases a shard.
+func (o *outcome) keepsShards(wanted *shards.Lease) bool {
+	return o != nil && o.lease.Owner == wanted.Owner && wanted.Version-o.lease.Version <= 1 && slices.Equal(o.lease.Shards, wanted.Shards)
 }
 
 var validName = pattern.Of(`^[a-z0-9_-]{1,63}$`)
@@ -112,25 +129,18 @@ func (s *Store) Close() error {
 // Sync implements named.Store.
 func (s *Store) Sync(ctx context.Context, request *shards.Sync) (*shards.Synced, error) {
 	var batch pgx.Batch // Its statements are one transaction, and each sees what was committed before it.
-	queue := func(statement string, arguments ...any) *pgx.QueuedQuery {
-		return batch.Queue(s.inSchema.Replace(statement), arguments...)
-	}
-	lease, synced := request.Lease, &shards.Synced{Table: &shards.Table{}}
-	kinds, names, data := columns(request.Writes)
-	queue(change, lease.Owner, lease.Version, lease.Host, lease.Leaving, lease.Shards, kinds, names, data)
-	queue(renew, lease.Owner, lease.Version, len(request.Writes) > 0)
-	queue(expire, lease.Owner, named.LeaseTime, request.Shards)
-	queue(`select shards from "app".settings`).QueryRow(func(row pgx.Row) error { return row.Scan(&synced.Table.Shards) })
-	queue(readLeases).Query(func(rows pgx.Rows) (err error) {
+	upkeep := s.queueChanges(&batch, request)
+	synced := &shards.Synced{Table: &shards.Table{}}
+	s.queue(&batch, readTable).Query(func(rows pgx.Rows) (err error) {
 		synced.Table.Leases, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*shards.Lease, error) {
 			l := &shards.Lease{}
-			return l, row.Scan(&l.Owner, &l.Version, &l.Host, &l.Leaving, &l.Shards)
+			return l, row.Scan(&synced.Table.Shards, &l.Owner, &l.Version, &l.Host, &l.Leaving, &l.Shards)
 		})
 		return err
 	})
 	if len(request.Loads) > 0 {
 		kinds, names, _ := columns(request.Loads)
-		queue(load, kinds, names).Query(func(rows pgx.Rows) (err error) {
+		s.queue(&batch, load, kinds, names).Query(func(rows pgx.Rows) (err error) {
 			synced.Loaded, err = pgx.CollectRows(rows, pgx.RowTo[[]byte])
 			return err
 		})
@@ -138,20 +148,49 @@ func (s *Store) Sync(ctx context.Context, request *shards.Sync) (*shards.Synced,
 	if err := s.pool.SendBatch(ctx, &batch).Close(); err != nil {
 		return nil, fmt.Errorf("PostgreSQL: %w", err)
 	}
-	isRequested := func(l *shards.Lease) bool { return l.Owner == lease.Owner && l.Version == lease.Version }
-	if !slices.ContainsFunc(synced.Table.Leases, isRequested) {
-		return &shards.Synced{Lost: true}, nil
+	for _, lease := range synced.Table.Leases {
+		if lease.Owner == request.Lease.Owner && lease.Version == request.Lease.Version {
+			s.previous.Store(&outcome{lease, upkeep})
+			return synced, nil
+		}
 	}
-	return synced, nil
+	return &shards.Synced{Lost: true}, nil
+}
+
+// queueChanges adds the statements that write, and returns the time of the last upkeep.
+func (s *Store) queueChanges(batch *pgx.Batch, request *shards.Sync) (upkeep time.Time) {
+	lease, previous := request.Lease, s.previous.Swap(nil)
+	keepsShards, writes := previous.keepsShards(lease), len(request.Writes) > 0
+	if lease.Version == 1 {
+		s.queue(batch, create, lease.Owner)
+	}
+	kinds, names, data := columns(request.Writes)
+	s.queue(batch, change, lease.Owner, lease.Version, lease.Host, lease.Leaving, kinds, names, data, keepsShards)
+	if slices.ContainsFunc(data, func(one []byte) bool { return len(one) == 0 }) {
+		s.queue(batch, deleteEmpty, kinds, names)
+	}
+	if keepsShards && writes && time.Since(previous.upkeep) < upkeepInterval {
+		return previous.upkeep
+	}
+	s.queue(batch, renew, lease.Owner, lease.Version, writes)
+	s.queue(batch, expire, lease.Owner, named.LeaseTime, request.Shards)
+	if !keepsShards {
+		s.queue(batch, lockShards)
+		s.queue(batch, assign, lease.Owner, lease.Shards)
+	}
+	return time.Now()
+}
+
+func (s *Store) queue(batch *pgx.Batch, statement string, arguments ...any) *pgx.QueuedQuery {
+	return batch.Queue(s.inSchema.Replace(statement), arguments...)
 }
 
 // columns returns the arrays for unnest. Names are bytes, because a text of PostgreSQL can't contain every character.
 func columns(states []*shards.State) (kinds []string, names, data [][]byte) {
 	kinds, names, data = make([]string, len(states)), make([][]byte, len(states)), make([][]byte, len(states))
 	for i, state := range states {
-		kinds[i], names[i] = state.Kind, []byte(state.Name)
-		if len(state.Data) > 0 {
-			data[i] = state.Data
+		if kinds[i], names[i], data[i] = state.Kind, []byte(state.Name), state.Data; state.Data == nil {
+			data[i] = []byte{} // not NULL
 		}
 	}
 	return kinds, names, data

@@ -15,9 +15,9 @@ do $$ begin
 		end if;
 		create table "app".settings (format int primary key default 1, shards int not null);
 		create table "app".leases (
-			owner text collate "C" primary key, version bigint not null, host text not null, leaving bool not null, renewed timestamptz not null
+			owner text collate "C" primary key, version bigint not null, host text not null, leaving bool not null,
+			shards int[], renewed timestamptz not null
 		);
-		create table "app".shards (shard int primary key, owner text collate "C" not null references "app".leases on delete cascade);
 		create table "app".states (kind text collate "C", name bytea, data bytea not null, primary key (kind, name)) with (fillfactor = 80);
 	elsif exists (select from "app".settings where format <> 1) then
 		raise 'the schema "app" has the format of a later version of Troupe; upgrade this program';
