@@ -10,11 +10,15 @@ import (
 // The Go code in the documentation must match files that are compiled and tested.
 func TestGoInDocs(t *testing.T) {
 	for page, files := range map[string][]string{
-		"README.md":                     {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go"},
+		"README.md":                     {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go", "cmd/examples/carts/actors.go"},
 		"docs/frameworks/frameworks.md": {"cmd/examples/greeter/main.go", "cmd/examples/mapreduce/scheduler.go"},
 		"docs/frameworks/executors.md":  {"cmd/examples/job.go"},
 		"docs/frameworks/nodes.md":      {"cmd/examples/parameters/server.go"},
 		"docs/frameworks/simulation.md": {"actors/simulation/cluster/example_test.go"},
+		"docs/frameworks/named-actors.md": {
+			"cmd/examples/carts/actors.go", "cmd/examples/carts/main.go", "cmd/examples/carts/web.go", "cmd/examples/carts/main.go",
+			"cmd/examples/carts/main_test.go",
+		},
 		"docs/frameworks/programs.md": {
 			"cmd/examples/mapreduce/main.go", "cmd/examples/mapreduce/scheduler.go", "cmd/examples/mapreduce/mapper.go", "cmd/examples/mapreduce/simulation_test.go",
 			"actors/sdk/protoactor/example_test.go", "actors/sdk/protoactor/example_test.go",
