@@ -40,7 +40,8 @@ const (
 	roundingError = 1e-6
 )
 
-// scaler is the state of an app with a target in autoscale, unless it sleeps. It is not stored: a new leader begins with the present number.
+// scaler is the state of an app with a target in autoscale, unless it sleeps. It is not stored: a new leader begins with the
+// present number.
 type scaler struct {
 	timer           actors.Timer
 	version         string           // of the definition in the last round

@@ -49,7 +49,8 @@ func (m *Marathon) followPolicies(s *framework.Session, a *app) {
 
 // scalingNotes explains the number of an app's instances; nil if only clients determine it.
 func (m *Marathon) scalingNotes(s *framework.Session, a *app) []*pb.ScalingNote {
-	return slices.Concat(m.coverageNotes(a), a.autoscaleNotes(), m.sleepNotes(s, a), m.healthNotes(a), m.memberNotes(s, a), m.priorityNotes(s, a))
+	return slices.Concat(m.coverageNotes(a), a.autoscaleNotes(), m.sleepNotes(s, a),
+		m.healthNotes(a), m.memberNotes(s, a), m.priorityNotes(s, a))
 }
 
 func scalingNote(kind, text, advice string) *pb.ScalingNote {

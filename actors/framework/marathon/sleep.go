@@ -22,8 +22,8 @@ import (
 const (
 	// countLifetime is how long a count of no connections allows an app to close.
 	countLifetime = 3 * time.Second
-	// recheckPause is the time between a failed check of a waking instance and the next one. After requestTimeout, for which balancers hold a
-	// request, it is slowRecheckPause.
+	// recheckPause is the time between a failed check of a waking instance and the next one. After requestTimeout, for which balancers
+	// hold a request, it is slowRecheckPause.
 	recheckPause, slowRecheckPause, requestTimeout = 10 * time.Millisecond, time.Second, time.Minute
 )
 
@@ -113,7 +113,9 @@ func (m *Marathon) isUnconnected(s *framework.Session, a *app) bool {
 	if isUnused || age >= roundInterval {
 		m.rounds++
 		sl.pending, sl.counted = m.rounds, s.Now()
-		request := &pb.MeasureLoad{AppId: new(a.id()), Correlation: new(sl.pending), FrameworkId: new(s.FrameworkID().GetValue()), Connections: new(true)}
+		request := &pb.MeasureLoad{
+			AppId: new(a.id()), Correlation: new(sl.pending), FrameworkId: new(s.FrameworkID().GetValue()), Connections: new(true),
+		}
 		for _, i := range active(a.instances) {
 			request.TaskIds = append(request.TaskIds, i.taskID)
 		}

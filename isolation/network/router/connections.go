@@ -30,7 +30,8 @@ func (r *Router) Connections(container string) (count int, err error) {
 	defer r.mu.Unlock()
 	address := attachments[at].Address
 	for _, flow := range flows {
-		if client := flow.Forward.SrcIP.String(); flow.Reverse.SrcIP.String() == address && client != address && r.table.Members[client] != nil {
+		client, server := flow.Forward.SrcIP.String(), flow.Reverse.SrcIP.String()
+		if server == address && client != address && r.table.Members[client] != nil {
 			count++
 		}
 	}

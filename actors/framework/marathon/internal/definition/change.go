@@ -153,7 +153,8 @@ func KeepComputedNumbers(changes ...Change) {
 
 // needsTrial reports whether only a new instance can show that the change works.
 func (c Change) needsTrial() bool {
-	return c.Before == nil || c.Restart || c.Resumes || c.OtherImage || !equalDefinitions(c.Before, c.After)
+	replacesTasks := c.Restart || c.Resumes || c.OtherImage
+	return replacesTasks || c.Before == nil || !equalDefinitions(c.Before, c.After)
 }
 
 // endsSleep reports whether a change removes the autoscale of a sleeping app, and would stop it without asking for that.

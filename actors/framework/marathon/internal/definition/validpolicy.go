@@ -193,7 +193,8 @@ func validateLoadURL(p *refusal.Problems, a *pb.App) {
 		p.Add("/autoscale/url", "expected a URL with http or https, such as http://web:8000/queue")
 	case parsed.User != nil:
 		p.Add("/autoscale/url", "must not contain credentials, because everyone who can view the app can read them")
-	case MinimumOf(policy) == 0 && !a.CanSleep() && appid.Under(appid.Parent(a.GetId()), cmp.Or(ShortNameIn(policy.GetUrl()), ".")) == a.GetId():
+	case a.CanSleep(): // A request starts its first instance.
+	case MinimumOf(policy) == 0 && appid.Under(appid.Parent(a.GetId()), cmp.Or(ShortNameIn(policy.GetUrl()), ".")) == a.GetId():
 		p.Add("/autoscale/min", "0 requires the url of another app: this app can't report its load without instances")
 	}
 }

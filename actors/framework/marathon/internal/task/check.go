@@ -45,7 +45,8 @@ func (l Launch) hastenCheck(task *mesos.TaskInfo) {
 	check.DelaySeconds = new(0.0)
 	isInterval := func(label *mesos.Label) bool { return label.GetKey() == local.CheckStartIntervalLabel }
 	labels := slices.DeleteFunc(slices.Clone(task.GetLabels().GetLabels()), isInterval)
-	task.Labels = &mesos.Labels{Labels: append(labels, &mesos.Label{Key: new(local.CheckStartIntervalLabel), Value: new(awaitedCheckPause)})}
+	interval := &mesos.Label{Key: new(local.CheckStartIntervalLabel), Value: new(awaitedCheckPause)}
+	task.Labels = &mesos.Labels{Labels: append(labels, interval)}
 }
 
 // setDefaultRetries gives the test of a Compose service the default of Docker. It isn't in the definition, whose change would replace the
