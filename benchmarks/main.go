@@ -55,6 +55,7 @@ var benchmarks = []benchmark{
 	{"batch", "the batch queue beside Slurm, with large arrays, and its preemption (root)", measureBatch},
 	{"teams", "the list of apps for users who are limited to some of 1,000 groups", measureTeams},
 	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
+	{"wake", "the first response of a sleeping app, beside the start of its program alone (root)", measureWake},
 	{"apply", "troupe apply with 1,000 and with 10,000 apps", measureApply},
 	{"history", "bytes and memory after 500 deployments of a Compose project", measureHistory},
 	{"webui", "the first page of the web UI in Chromium, with 10,000 tasks", measureWebUI},
