@@ -37,6 +37,9 @@ func TestCommandsInTheDocs(t *testing.T) {
 			var repository aptRepository
 			if isPackaged {
 				repository = packages(t) // building it may require downloads
+				if name == "ci" {
+					before += saved("preview.yaml", inDocs(t, "guide/ci.md", "# preview.yaml"))
+				}
 				if name == "monitoring" {
 					before += saved("logs.yaml", inDocs(t, "operations/monitoring.md", "# logs.yaml")) +
 						saved("fluent-bit.yaml", string(readFile(t, "../../docs/monitoring/fluent-bit.yaml")))
@@ -78,7 +81,7 @@ func TestCommandsInTheDocs(t *testing.T) {
 var packaged = map[string]string{
 	"batch":   imageArchives + services() + startQueue + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
 	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
-	"ci":      shopProject + services("marathon", "chronos") + firstInvitation,
+	"ci":      shopProject + services("marathon", "chronos") + firstInvitation + "\necho \"ann:$(openssl passwd -apr1 sesame)\" | troupe secret set preview/users",
 	"deploy": shopProject + services("marathon") + `sed -i /report:/d compose.yaml; troupe apply compose.yaml
 		echo MAIL_PASSWORD=first >> .env; echo second > password.txt`,
 	// The host can't reach any ACME server.
