@@ -176,6 +176,7 @@ func (d *diagnosis) addDetails(to *pb.Diagnosis) {
 		d.explainVolume(problem, false)
 	}
 	d.explainLeftovers()
+	d.explainAutomaticRollback()
 	for _, note := range d.status.Scaling {
 		d.note(note.GetKind(), note.GetText()).Advise(note.GetAdvice())
 	}

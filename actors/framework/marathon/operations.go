@@ -110,7 +110,9 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) ([
 	op, refused := operation.New(msg, planned, appsView{m, s})
 	if refused == nil && msg.Kind != pb.StartOperation_APPLY {
 		if refused = m.refuseOperation(s, msg.Acceptance, op); msg.Kind == pb.StartOperation_ROLLBACK {
-			refused = refuseRollback(msg, refused, operation.Consequences(op.Parts[0].Targets, appsView{m, s}))
+			targets, view := op.Parts[0].Targets, appsView{m, s}
+			own := append(operation.Consequences(targets, view), operation.FailedVersions(targets, view)...)
+			refused = refuseRollback(msg, refused, own)
 		}
 	}
 	return nil, op, refused
@@ -260,6 +262,7 @@ func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.Ap
 	m.sendChangeEvents(s, changes, msg.ClientIp, msg.Uri)
 	d := m.deploy(s, changes, groupOf(msg.Changes), msg.MinRunningTime)
 	m.noteSecretRestart(changes, d.GetVersion(), step.Secrets)
+	m.noteAutomaticRollback(changes, d.GetVersion(), step.Failure)
 	return &pb.AppsChanged{DeploymentId: d.GetId(), Version: d.GetVersion()}, nil
 }
 

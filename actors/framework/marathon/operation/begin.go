@@ -112,7 +112,7 @@ func (o *operation) begin(part *pb.Part) *Step {
 	switch {
 	case part.Undoes != nil:
 		change.Force, change.Images, change.KeepImages = true, nil, false
-		step.Change = change
+		step.Change, step.Failure = change, o.Parts[part.GetUndoes()].Failure
 	case change.Changes != nil:
 		if change.Force = change.Force || o.Request.Deployment != ""; !change.Force {
 			blocking, failing := o.conflictingDeployments(changed)

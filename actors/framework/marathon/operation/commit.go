@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ func (p Project) follow(op *pb.Operation, c Cluster) (changed bool) {
 	r := p.Last()
 	before := proto.CloneOf(r)
 	if r.OperationId != "" {
+		noteOutcome(r, op)
 		r.State = followOperation(r, op)
 	}
 	if r.OperationId == "" && r.State != pb.Revision_FAILED {
@@ -77,13 +79,17 @@ func followApps(r *pb.Revision, c Cluster) pb.Revision_State {
 		case !a.Changed:
 		case !has(a.Id, a.Version, c):
 			if a.Awaited || !hasMoved(a, c) { // It was replaced before it had worked, or rolled back.
+				r.Failure = cmp.Or(r.Failure, a.Id+" was changed or rolled back before the revision had succeeded")
 				return pb.Revision_FAILED
 			}
 		case !a.Awaited:
 		case c.Definition(a.Id).GetInstances() == 0 && c.Version(a.Id, a.Version).GetInstances() > 0: // A stop doesn't show that it works.
 			worst = Failing
 		default:
-			worst = max(worst, c.Condition(a.Id))
+			condition := c.Condition(a.Id)
+			if worst = max(worst, condition); condition == Failing {
+				r.Failure = cmp.Or(r.Failure, "the new version of "+a.Id+" doesn't work")
+			}
 		}
 	}
 	switch {
@@ -99,6 +105,7 @@ func followApps(r *pb.Revision, c Cluster) pb.Revision_State {
 	for _, a := range r.Apps {
 		a.Awaited = false
 	}
+	r.Failure = ""
 	return pb.Revision_COMMITTED
 }
 

@@ -48,6 +48,16 @@ func Consequences(targets []*pb.Target, c Cluster) (all []*consequence.Consequen
 	return all
 }
 
+// FailedVersions returns a consequence for each app of a requested rollback that would get a version that has failed.
+func FailedVersions(targets []*pb.Target, c Cluster) (all []*consequence.Consequence) {
+	for _, t := range targets {
+		if version := restoredDefinition(t, c).GetVersion(); slices.Contains(c.History(t.Id).Failed, version) {
+			all = append(all, consequence.New(consequence.RestoreFailed, t.Id, "app %s gets its version %s, which has failed", t.Id, version))
+		}
+	}
+	return all
+}
+
 // laterWriters returns the existing apps in a rollback whose files a restored definition gets.
 func laterWriters(restored *pb.Target, earlier *pb.App, targets []*pb.Target, c Cluster) (ids []string) {
 	for _, t := range targets {

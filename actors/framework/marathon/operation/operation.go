@@ -88,6 +88,8 @@ type Step struct {
 	// IsAutomatic means that the step is a rollback after a failure. Such a step must not lift restrictions, because any deployer can
 	// cause a failure.
 	IsAutomatic bool
+	// Failure is what an automatic step undoes.
+	Failure *pb.Failure
 }
 
 // Sender carries out a step. It returns the deployment that the step has begun, if any.

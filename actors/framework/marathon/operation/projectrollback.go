@@ -83,7 +83,7 @@ func (p Project) Restoring(request *pb.StartOperation, c Cluster) (*pb.StartOper
 	if len(targets)+len(request.Revision.ChangedJobs) == 0 {
 		refused = refuseSecrets(secrets)
 	}
-	return request, Consequences(targets, c), refused
+	return request, append(Consequences(targets, c), FailedVersions(targets, c)...), refused
 }
 
 // SecretsSince returns the secrets that the commits after a key or a version have changed.
