@@ -3,6 +3,7 @@ package snapshotter
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -25,7 +26,7 @@ const (
 
 func format(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(timeFormat) }
 
-// report sends the problems and the latest snapshots to the runner.
+// report sends the problems, the latest snapshots and the open restores to the runner.
 func (s *Snapshotter) report(ctx actors.Context) {
 	report := &snapshots.Report{Settings: s.settings()}
 	if s.isUndecided() {
@@ -33,7 +34,7 @@ func (s *Snapshotter) report(ctx actors.Context) {
 	} else if report.Settings != nil {
 		latest, series := s.catalog.latest(s.settings(), ctx.Now()), s.catalog.series(s.settings(), ctx.Now())
 		report.Incomplete = s.catalog.listed == 0 || s.survey == nil || s.survey.Error != ""
-		report.Troubles = append(s.repositoryTroubles(ctx.Now()), s.hostPathTroubles(ctx.Now())...)
+		report.Troubles = slices.Concat(s.repositoryTroubles(ctx.Now()), s.hostPathTroubles(ctx.Now()), s.restoreTroubles(ctx.Now()))
 		if latest[""] != nil {
 			report.Latest = append(report.Latest, latest[""])
 		}
@@ -52,6 +53,7 @@ func (s *Snapshotter) report(ctx actors.Context) {
 		}
 	}
 	ctx.Send(s.runner, report)
+	s.continueRestores(ctx)
 }
 
 func (s *Snapshotter) volumeTrouble(v *snapshots.Volume, latest *snapshots.Snapshot, now time.Time) *trouble.Trouble {

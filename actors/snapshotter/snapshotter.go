@@ -2,8 +2,8 @@
 // saved, and which snapshots are removed.
 //
 // The repository is the truth. The snapshotter reads its snapshots at the start of a term, and compares them with the schedules
-// (plan.go). The registry contains only the settings, and the times of the last prune and check (storage.go). Work waits in one
-// queue (queue.go). An adapter passes each job to an agent, which stops it when the term ends.
+// (plan.go). The registry contains the settings, the times of the last prune and check (storage.go), and the restores in
+// progress (restores.go). Work waits in one queue (queue.go). An adapter passes each job to an agent, which stops it when the term ends.
 //
 // Guarantees:
 //   - A job that removes or checks data runs alone. A restore cancels it, and waits for no other job.
@@ -114,6 +114,8 @@ func (s *Snapshotter) Receive(ctx actors.Context, msg actors.Message) {
 		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.prune(ctx, id, msg) })
 	case *snapshots.AcceptVolume:
 		s.accept(ctx, msg)
+	case *snapshots.VolumeRestore:
+		s.keepRestore(ctx, msg)
 	case *snapshots.CancelRestore:
 		s.cancelRestore(ctx, msg)
 	case *snapshots.GetStatus:
@@ -164,6 +166,7 @@ func (s *Snapshotter) status() *snapshots.Status {
 	}
 	status := &snapshots.Status{Settings: s.settings(), Snapshots: s.catalog.snapshots, Listed: s.catalog.listed, Checked: s.storage.record.Checked}
 	status.Damaged, status.Declined = s.storage.record.Damage != "", s.storage.record.Declined
+	status.Restores = s.storage.record.Restores
 	if f := s.failures.Get(subjectList); f != nil {
 		status.Problem = f.text
 	} else if s.survey != nil && len(s.survey.Agents) == 0 && s.uptime >= settleTime {

@@ -26,6 +26,8 @@ type world struct {
 	saved      int
 	report     *snapshots.Report
 	outcome    *snapshots.Outcome
+	// restore is the last one that the runner has received.
+	restore *snapshots.VolumeRestore
 	// failure is the error of all backups of volumes.
 	failure string
 	// fills means that these backups leave unused data.
@@ -77,6 +79,8 @@ func (w *world) handle(effects actortest.Effects) {
 			}, w.members...)})
 		case *snapshots.Report:
 			w.report = msg
+		case *snapshots.VolumeRestore:
+			w.restore = msg
 		case *snapshots.Outcome:
 			w.outcome = msg
 		case *snapshots.Job:

@@ -104,7 +104,8 @@ func (s *Snapshotter) configure(ctx actors.Context, msg *snapshots.Configure) {
 	former, settings, now := s.settings(), proto.CloneOf(msg.Settings), ctx.Now().Unix()
 	settings.Owner, settings.Since = cmp.Or(former.GetOwner(), ctx.NewID()), now
 	if settings.Repository != former.GetRepository() {
-		s.storage.record, s.adopted = &snapshots.Record{Pruned: now, Checked: now, Unverified: true}, true
+		s.storage.record = &snapshots.Record{Pruned: now, Checked: now, Unverified: true, Restores: s.storage.record.Restores}
+		s.adopted = true
 	}
 	s.storage.record.Settings, s.storage.record.Missing = settings, nil
 	s.abort(ctx, func(*job) bool { return true }, "`troupe snapshot setup` has changed the settings")

@@ -202,7 +202,8 @@ func TestSnapshotPermissions(t *testing.T) {
 	for _, volume := range []string{"shop/data", "blog/data"} {
 		c.must(t, "ops", "volume", "restore", volume, archive, "--size=4MB")
 	}
-	setup := []string{"snapshot", "setup", "--to=" + t.TempDir(), "--kit=" + filepath.Join(t.TempDir(), "recovery.kit")}
+	repository := t.TempDir()
+	setup := []string{"snapshot", "setup", "--to=" + repository, "--kit=" + filepath.Join(t.TempDir(), "recovery.kit")}
 	c.fails(t, deployer, 5, "", setup...)
 	c.must(t, "ops", setup...)
 	latest := func(volume string) string {
@@ -222,7 +223,20 @@ func TestSnapshotPermissions(t *testing.T) {
 		if status, text := c.ask(t, request[0], "GET", c.master.address+"/snapshots/plan?id="+request[1], ""); status != want {
 			t.Errorf("the plan for %v: %d %s", request, status, text)
 		}
+		if status, text := c.ask(t, request[0], "POST", c.master.address+"/snapshots/replace", `{"id": "`+request[1]+`"}`); status != want {
+			t.Errorf("the restore for %v: %d %s", request, status, text)
+		}
 	}
+	awaitRestores := func(what string, isDone func(status, volumes string) bool) {
+		eventually(t, what, func() error {
+			_, status := c.ask(t, viewer, "GET", c.master.address+"/snapshots", "")
+			volumes := c.must(t, viewer, "volume", "list")
+			return errorUnless(isDone(status, volumes), status, volumes)
+		})
+	}
+	awaitRestores("the masters complete the restore", func(status, volumes string) bool {
+		return !strings.Contains(status, `"restores"`) && strings.Contains(volumes, "/shop/data@1")
+	})
 	c.fails(t, viewer, 5, "deployer", "snapshot", "create", "shop/data")
 	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "create", "blog/data")
 	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "accept", "blog/data")
@@ -242,4 +256,12 @@ func TestSnapshotPermissions(t *testing.T) {
 	if got := c.must(t, "ops", "app", "delete", "--group", "blog", "--purge", "--yes"); !strings.Contains(got, "the snapshots of /blog/data stay") || strings.Contains(got, "/shop") {
 		t.Errorf("the purge prints %q", got)
 	}
+
+	if err := os.RemoveAll(filepath.Join(repository, "data")); err != nil {
+		t.Fatal(err)
+	}
+	c.ask(t, deployer, "POST", c.master.address+"/snapshots/replace", `{"id": "`+own+`"}`)
+	awaitRestores("a failed restore is reported, and leaves no generation", func(status, volumes string) bool {
+		return strings.Contains(status, `"ended"`) && strings.Contains(status, `"error"`) && !strings.Contains(volumes, "restoring")
+	})
 }

@@ -84,6 +84,9 @@ func (t *term) open(name string, adapter actors.Adapter) (string, error) {
 		return "", err
 	}
 	t.closers = append(t.closers, func() error { watch.Close(); messenger.Close(); return nil })
+	if closer, is := adapter.(interface{ EndTerm() }); is {
+		t.closers = append(t.closers, func() error { closer.EndTerm(); return nil })
+	}
 	return messenger.Self().Text(), nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/rest"
 )
 
@@ -58,6 +59,33 @@ func (d *Directory) Ask(ctx context.Context, name, path string, into proto.Messa
 
 // Call is like Ask for any request. See rest.Client.Open for its body.
 func (d *Directory) Call(ctx context.Context, name, method, path string, request any) ([]byte, error) {
+	return d.call(ctx, nil, name, method, path, request)
+}
+
+// CallFor is like Call with the permissions of a client, whose request is r.
+func (d *Directory) CallFor(r *http.Request, name, method, path string, request any) ([]byte, error) {
+	return d.call(r.Context(), r, name, method, path, request)
+}
+
+// authorize adds the credentials for a service to a header: those of a client, or the service's own if client is nil.
+func (d *Directory) authorize(header http.Header, client *http.Request, to access.Service, path string) error {
+	if client != nil {
+		admitted, done, err := d.Access.Admit(client, to, path)
+		if err != nil {
+			return err
+		}
+		defer done()
+		return d.Access.Forward(admitted, &http.Request{Header: header}, to.Principal)
+	}
+	if d.Access != nil {
+		if token, ok := d.Access.Logins.ForService(to.Principal, to.Principal); ok {
+			header.Set("Authorization", "Bearer "+token)
+		}
+	}
+	return nil
+}
+
+func (d *Directory) call(ctx context.Context, from *http.Request, name, method, path string, request any) ([]byte, error) {
 	for _, fact := range d.View.ConnectedFrameworks() {
 		info := fact.GetFramework()
 		if info.GetName() != name || info.GetWebuiUrl() == "" || d.KindOf(info) == "" {
@@ -66,10 +94,9 @@ func (d *Directory) Call(ctx context.Context, name, method, path string, request
 		client := rest.Client{URL: info.GetWebuiUrl(), Header: http.Header{}, Limit: maxResponse, HTTP: &http.Client{
 			Transport: d.Transport, Timeout: responseTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}}
-		if d.Access != nil {
-			if token, ok := d.Access.Logins.ForService(info.GetPrincipal(), info.GetPrincipal()); ok {
-				client.Header.Set("Authorization", "Bearer "+token)
-			}
+		to := access.Service{Name: name, Principal: info.GetPrincipal(), Groups: true}
+		if err := d.authorize(client.Header, from, to, path); err != nil {
+			return nil, err
 		}
 		var body []byte
 		if _, err := client.Call(ctx, method, path, request, &body); err != nil {

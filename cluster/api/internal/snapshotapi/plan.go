@@ -2,11 +2,9 @@ package snapshotapi
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -14,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // restorePlan is the response to GET /snapshots/plan.
@@ -21,18 +20,23 @@ type restorePlan struct {
 	restoreplan.Plan
 	// Warning is what a user must read before the restore; empty if there is nothing.
 	Warning string `json:"warning"`
+
+	snapshot *snapshots.Snapshot
 }
 
-// planRestore handles GET /snapshots/plan. It considers only the apps and secrets that the caller may view, as `troupe volume restore`
-// does. The response therefore reveals nothing about other groups.
-func (s *Server) planRestore(w http.ResponseWriter, r *http.Request) error {
+// planRestore describes the restore of a snapshot to its own volume. It considers only the apps and secrets that the caller may view.
+// The result therefore reveals nothing about other groups.
+func (s *Server) planRestore(r *http.Request, id string) (*restorePlan, error) {
 	who := access.Rights(r)
-	one, status, err := s.findSnapshot(r, web.Query(r).Get("id"), rights.Deployer)
+	one, status, err := s.findSnapshot(r, id, rights.Deployer)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if one.Path != "" {
-		return web.Refuse(http.StatusConflict, "a host path is restored with `"+one.RestoreCommand()+"`")
+		return nil, web.Refuse(http.StatusConflict, "a host path is restored with `"+one.RestoreCommand()+"`")
+	}
+	if one.Volume == "" {
+		return nil, web.Refuse(http.StatusConflict, "the state of the masters is restored with `troupe restore --kit`")
 	}
 	var defined []restoreplan.App
 	managers, _ := s.volumeManagers()
@@ -43,24 +47,17 @@ func (s *Server) planRestore(w http.ResponseWriter, r *http.Request) error {
 			err = json.Unmarshal(body, &listed)
 		}
 		if err != nil {
-			return web.Unavailable("the apps of the volume are unknown: " + err.Error())
+			return nil, web.Unavailable("the apps of the volume are unknown: " + err.Error())
 		}
 		defined = append(defined, listed.Apps...)
 	}
 	stored, err := s.Secrets.Current(r.Context())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	apps := restoreplan.Define(slices.DeleteFunc(defined, func(app restoreplan.App) bool { return who.Level(path.Dir(app.ID)) < rights.Viewer }))
 	stored = slices.DeleteFunc(stored, func(secret *local.SecretInfo) bool { return who.Level(secrets.Owner(secret.Name)) < rights.Viewer })
-	plan := restorePlan{apps.Plan(status.Snapshots, one), apps.ChangedSecrets([]string{one.Volume}, one.Time, restoreplan.ChangeTimes(stored))}
-	if len(plan.Companions) > 0 { // This replaces the warning about secrets, which the command prints for the chosen volumes.
-		flags := "--together or --alone"
-		if len(plan.Missing) > 0 {
-			flags = "--alone, because not all have a snapshot of that moment"
-		}
-		plan.Warning = fmt.Sprintf("its apps also use %s. Run `troupe volume restore %s --snapshot=%s` with %s", strings.Join(plan.Companions, ", "), one.Volume, one.Id, flags)
-	}
-	web.Value(w, http.StatusOK, plan)
-	return nil
+	plan := &restorePlan{Plan: apps.Plan(status.Snapshots, one), snapshot: one}
+	plan.Warning = apps.ChangedSecrets(append([]string{one.Volume}, plan.Companions...), one.Time, restoreplan.ChangeTimes(stored))
+	return plan, nil
 }

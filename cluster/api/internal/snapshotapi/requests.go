@@ -66,6 +66,7 @@ func (s *Server) visibleStatus(r *http.Request) (*snapshots.Status, error) {
 			}
 		}
 	}
+	visible.Restores = s.visibleRestores(who, all.Restores)
 	for _, one := range all.Snapshots {
 		if mayView(who, one) {
 			visible.Snapshots = append(visible.Snapshots, one)
@@ -93,7 +94,11 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 		if action != "plan" {
 			return web.Refuse(http.StatusMethodNotAllowed, "expected POST, or GET /snapshots/plan")
 		}
-		return s.planRestore(w, r)
+		plan, err := s.planRestore(r, web.Query(r).Get("id"))
+		if err == nil {
+			web.Value(w, http.StatusOK, plan)
+		}
+		return err
 	}
 	if r.Method != http.MethodPost {
 		status, err := s.visibleStatus(r)
@@ -114,10 +119,10 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 	request := map[string]proto.Message{
 		"setup": &snapshots.Setup{}, "create": &snapshots.CreateSnapshots{}, "restore": &snapshots.RestoreSnapshot{}, "delete": &snapshots.DeleteSnapshot{},
 		"check": &snapshots.CheckRepository{}, "prune": &snapshots.PruneRepository{}, "accept": &snapshots.AcceptVolume{},
-		"decline": &snapshots.Decline{},
+		"decline": &snapshots.Decline{}, "replace": &snapshots.ReplaceVolumes{},
 	}[action]
 	if request == nil || s.Snapshotter.Name == "" {
-		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /prune, /accept, /setup or /decline")
+		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /replace, /delete, /check, /prune, /accept, /setup or /decline")
 	}
 	err := handler.ReadMessage(w, r, request)
 	if err != nil {
@@ -145,6 +150,10 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 			}
 			return outcome
 		}
+	case *snapshots.ReplaceVolumes:
+		var restore *snapshots.VolumeRestore
+		restore, err = s.beginRestore(r, request)
+		work = func() *snapshots.Outcome { return s.askSnapshotter(s.term, restore) }
 	case *snapshots.PruneRepository:
 		if err = requireFor(who, rights.Admin, ""); err == nil {
 			request.Survey = s.survey(r.Context(), false)

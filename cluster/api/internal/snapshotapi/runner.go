@@ -53,6 +53,8 @@ func (s *Server) Receive(messenger actors.Messenger, from actors.PID, msg actors
 		l := s.grant(msg)
 		l.ofSnapshotter = true
 		go func() { messenger.Send(from, s.run(l, msg, nil)) }()
+	case *snapshots.VolumeRestore:
+		s.continueRestore(msg)
 	case *snapshots.AbandonJobs:
 		messenger.Send(from, s.abandonJobs())
 	case *snapshots.CancelJob:

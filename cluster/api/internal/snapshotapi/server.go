@@ -61,14 +61,24 @@ type Server struct {
 	leasing sync.Mutex
 	leases  map[string]*lease
 
+	// term ends with EndTerm. restores contains a *restoreWorker by the ID of each restore in this term.
+	term     context.Context
+	endTerm  context.CancelFunc
+	restores sync.Map
+
 	measuring    sync.Mutex
 	measurements map[string]*measurement // by agent
 }
 
 // New returns a Server whose term begins now.
 func New(config Config) *Server {
-	return &Server{Config: config, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
+	s := &Server{Config: config, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
+	s.term, s.endTerm = context.WithCancel(context.Background())
+	return s
 }
+
+// EndTerm stops the restores of this term. The next leading master continues them.
+func (s *Server) EndTerm() { s.endTerm() }
 
 // Troubles returns the problems that the snapshotter has reported.
 func (s *Server) Troubles() []*trouble.Trouble { return s.report.Load().GetTroubles() }
