@@ -63,6 +63,9 @@ func (m *Master) operatorCall(ctx actors.Context, msg *local.HandleOperatorCall)
 		if m.refusesRemoval(ctx, msg) {
 			return answeredLater
 		}
+		if drain := call.GetDrainAgent(); msg.Acceptance != nil && drain.GetMarkGone() && m.unreachable.Has(drain.GetAgentId().GetValue()) {
+			return m.markAgentGone(ctx, drain.AgentId) // It can't be drained first. The call of Mesos, without an acceptance, waits for it.
+		}
 		return m.drainAgent(ctx, call.GetDrainAgent(), msg.GetIgnoreDisruptionLimit(), ctx.Sender())
 	case masterv1.Call_MARK_AGENT_GONE:
 		return m.markAgentGone(ctx, call.GetMarkAgentGone().GetAgentId())

@@ -27,7 +27,7 @@ var routesOfMesos = strings.Fields(`/__processes__ /api/v1 /api/v1/executor /api
 // internalRoutes serve only Troupe's own daemons, commands and pages. /help describes them.
 var internalRoutes = strings.Fields(`/failed-agent /network /instances /secret-values /snapshot-jobs /secret-times /volume-transfer /image-store
 	/quorum /quorum/init /quorum/restore /state-rows /login-code /session /rights /network/revoke /host-names /service-ports /secrets-key
-	/host-maintenance /revocations /node-proof /agent-files /terminal`)
+	/host-maintenance /revocations /node-proof /agent-files /terminal /task-file`)
 
 // The table of the routes of masters and agents has the first phrase of each one's help. -rewrite updates it.
 func TestRoutesInTheManual(t *testing.T) {

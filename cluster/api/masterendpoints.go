@@ -141,8 +141,10 @@ func (m *Master) endpoints() endpoints {
 		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
 			"The services of --service_principals, and below /services/NAME/ the API of each.", when(m.leads, m.services.ServeHTTP)},
 		{"/session", access.Rule{Identify: true, Anybody: true}, "The login of the web UI. POST logs in with principal and secret, and DELETE logs out.", m.logins.ServeSession},
-		{"/terminal", access.Rule{Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminal.Rights...)}.ByGroup(),
+		{"/terminal", insideTask,
 			"POST returns a ticket for a terminal in a task: task_id and optionally framework_id. A WebSocket with the ticket is the terminal.", when(m.leads, m.terminals.ServeHTTP)},
+		{"/task-file", insideTask,
+			"A file in a running task, as its user sees it: task_id, path and optionally framework_id.", when(m.leads, m.terminals.ServeFile)},
 		{"/login-code", access.Rule{Realm: access.ReadOnly, Identify: true, Anybody: true}, "POST returns a code with which the caller can log in to the web UI once.",
 			m.logins.ServeCode},
 		// Permissions.
@@ -183,12 +185,18 @@ func (m *Master) alertEndpoints() []endpoint {
 	}
 }
 
+// insideTask is the rule of the endpoints that enter the container of a task.
+var insideTask = access.Rule{
+	Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminal.Rights...),
+}.ByGroup()
+
 // snapshotEndpoints returns the endpoints of snapshots, which Mesos doesn't have.
 func (m *Master) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The snapshots of volumes and of the masters' state; latest=true selects the last one of each. " +
 				"POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them. " +
+				"POST /snapshots/replace restores the volume of a snapshot without the client: id, and together or alone. " +
 				"GET /snapshots/plan?id=ID returns the other volumes and the changed secrets that a restore concerns.", m.withSecrets(m.snapshots.ServeUser)},
 		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
 			m.withSecrets(m.snapshots.ServeAgent)},

@@ -79,7 +79,7 @@ func TestEndpointsRequireAuthentication(t *testing.T) {
 		response.Body.Close()
 		return response.StatusCode
 	}
-	open := []string{"/health", "/redirect", "/version", "/help", "/system/stats.json", "/__processes__", "/api/v1/executor", "/slave(1)/node-proof", "/session", "/terminal", "/secret-values", "/secret-times", "/volume-transfer", "/snapshot-jobs", "/image-store"}
+	open := []string{"/health", "/redirect", "/version", "/help", "/system/stats.json", "/__processes__", "/api/v1/executor", "/slave(1)/node-proof", "/session", "/terminal", "/task-file", "/secret-values", "/secret-times", "/volume-transfer", "/snapshot-jobs", "/image-store"}
 	groups := map[string]access.Group{master.name: access.MasterEndpoints, agent.name: access.AgentEndpoints}
 	for _, d := range []*daemon{master, agent} {
 		var help struct {

@@ -90,6 +90,7 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/session/provider", "", http.StatusNotFound, ""},
 	{"POST", "/master/login-code", "", ok, ""},
 	{"POST", "/master/terminal?task_id=task-1", "", ok, ""},
+	{"GET", "/master/task-file?task_id=task-1&path=stdout", "", ok, ""},
 	{"GET", "/master/terminal", "", http.StatusUpgradeRequired, ""},
 	{"GET", "/master/masters", "", ok, ""},
 	{"POST", "/master/change-masters", `{"add":"127.0.0.1:1"}`, http.StatusNotFound, ""},

@@ -42,7 +42,7 @@ type routeLevels struct{ reads, changes audience }
 var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
 		{everybody, everybody}:           "/session /login-code /rights",
-		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /host-records /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /host-usage /services /terminal /network/state /network/explain /network/ports /quota /weights",
+		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /host-records /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /host-usage /services /terminal /task-file /network/state /network/explain /network/ports /quota /weights",
 		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /framework-actors /instances /node-proof",
 		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
 		{groupViewers, groupDeployers}:   "/secrets /snapshots /v2 /images /prune-images",
@@ -264,6 +264,7 @@ func (c *shared) testObjects(t *testing.T) {
 		c.master: {
 			{"GET", "/task-usage" + usage, "", notFound}, {"GET", "/explain?task=" + other.id, "", notFound},
 			{"POST", "/terminal" + usage, "", notFound}, {"POST", "/terminal?task_id=" + own.id, "", forbidden},
+			{"GET", "/task-file" + usage + "&path=stdout", "", notFound}, {"GET", "/task-file?path=stdout&task_id=" + own.id, "", forbidden},
 			{"GET", "/agent-files/read?offset=0&agent=" + other.agent + "&path=" + other.sandbox() + "/stdout", "", forbidden},
 			{"GET", "/agent-files/read?offset=0&agent=" + own.agent + "&path=" + own.sandbox() + "/stdout", "", ok},
 			{"POST", "/access", `[{"principal": "group:a", "level": "viewer", "group": "/shop"}, {"principal": "group:a", "level": "viewer", "group": "/blog"}]`, forbidden},

@@ -26,10 +26,15 @@ func (c *Client) Forward(w http.ResponseWriter, r *http.Request, id, path, downl
 			asked.Set(name, query.Get(name))
 		}
 	}
+	c.Relay(w, r, address, path+"?"+asked.Encode(), download)
+}
+
+// Relay is like Forward for the agent at an address, and a path with its query.
+func (c *Client) Relay(w http.ResponseWriter, r *http.Request, address, path, download string) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	timeout := time.AfterFunc(Timeout, cancel)
-	answer, err := c.Get(ctx, r, address, path+"?"+asked.Encode())
+	answer, err := c.Get(ctx, r, address, path)
 	timeout.Stop()
 	if err != nil {
 		web.Refuse(http.StatusBadGateway, "The agent at "+address+" doesn't respond: "+handler.Reason(ctx, err)+". Check that it is running and that this master can reach it.").Send(w)

@@ -127,6 +127,11 @@ func (s *Server) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	if err := who.Require(rights.Admin, receiver.Group); err != nil {
 		return handler.Forbid(errors.New(err.Error() + ". Your groups for --group: " + strings.Join(groups, ", ")))
 	}
+	if request.Replace && request.Url == "" {
+		if err := s.keepURL(r.Context(), receiver, request, groups); err != nil {
+			return err
+		}
+	}
 	if err := s.sender.Prepare(r.Context(), receiver, request.Url); err != nil {
 		return err
 	}
@@ -152,18 +157,44 @@ func (s *Server) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	return err
 }
 
-func (s *Server) testReceiver(r *http.Request, name string, groups []string) error {
+// keepURL gives a request the URL of the receiver that it replaces. A limited user can't take over the URL of an admin of /, such as that
+// of a mail server.
+func (s *Server) keepURL(ctx context.Context, receiver *alerts.Receiver, request *alerts.NewReceiver, groups []string) error {
+	former, err := s.findReceiver(receiver.Name, groups)
+	switch {
+	case err != nil:
+		return err
+	case former.Type != receiver.Type:
+		return errors.New("a receiver of another type needs a new URL")
+	case receiver.Confined && !former.Confined:
+		return handler.Forbid(errors.New("an admin of the cluster has set the URL of this receiver; enter a URL to change it"))
+	}
+	value, err := s.receiverURL(ctx, former.Secret)
+	request.Url, receiver.Confined = string(value), former.Confined
+	return err
+}
+
+// findReceiver returns a receiver in one of the groups.
+func (s *Server) findReceiver(name string, groups []string) (*alerts.Receiver, error) {
 	all, err := askAlerter[*alerts.AlertsListed](s, &alerts.ListAlerts{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	at := slices.IndexFunc(all.Receivers, func(one *alerts.Receiver) bool {
 		return one.Name == name && slices.ContainsFunc(groups, func(group string) bool { return alerts.Within(one.Group, group) })
 	})
 	if at < 0 {
-		return web.Refuse(http.StatusNotFound, "there is no receiver "+strconv.Quote(name)+" in the groups that you administer; see `troupe alert list`")
+		return nil, web.Refuse(http.StatusNotFound, "there is no receiver "+strconv.Quote(name)+" in the groups that you administer; see `troupe alert list`")
 	}
-	if err := s.sender.Send(r.Context(), &alerts.SendMessage{Receiver: all.Receivers[at], Test: true}); err != nil {
+	return all.Receivers[at], nil
+}
+
+func (s *Server) testReceiver(r *http.Request, name string, groups []string) error {
+	receiver, err := s.findReceiver(name, groups)
+	if err != nil {
+		return err
+	}
+	if err := s.sender.Send(r.Context(), &alerts.SendMessage{Receiver: receiver, Test: true}); err != nil {
 		return web.Refuse(http.StatusBadGateway, "the test of "+name+" failed: "+err.Error())
 	}
 	s.Messenger.Send(s.Alerter, &alerts.MessageSent{Receiver: name, Test: true})
@@ -188,6 +219,14 @@ func (s *Server) ServeSilence(w http.ResponseWriter, r *http.Request) error {
 			return handler.Forbid(err)
 		}
 		request.Groups = slices.DeleteFunc(request.Groups, func(group string) bool { return !alerts.Within(request.Target, group) })
+	}
+	if group := web.Query(r).Get("group"); group != "" { // It selects the silence of another admin.
+		if err := cmp.Or(rights.CheckGrant("silence", group), access.Rights(r).Require(rights.Admin, group)); err != nil {
+			return handler.Forbid(err)
+		}
+		if request.Groups = []string{group}; request.Seconds != 0 {
+			return errors.New("the parameter group is only for ending a silence")
+		}
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](s, request)
 	for _, name := range s.Troubles.HostNames(access.Rights(r), request.Target) {

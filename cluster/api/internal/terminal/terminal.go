@@ -46,7 +46,7 @@ var shell = []string{"sh", "-c", "if command -v bash >/dev/null 2>&1; then exec 
 // Rights are the permissions that a terminal requires for the user of the task.
 var Rights = []rights.Action{rights.LaunchNestedSession, rights.LaunchSessionUnder, rights.AttachContainerInput}
 
-// Server handles /terminal on the leading master.
+// Server handles /terminal and /task-file on the leading master.
 type Server struct {
 	View   *view.OfMaster
 	Access *access.Guard
@@ -73,34 +73,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.open(w, r)
 		return
 	}
-	if !s.Access.Require(w, r) {
-		return
+	if opened := s.findTarget(w, r); opened != nil {
+		ticket := uuid.NewString()
+		s.tickets.Put(ticket, opened, time.Now().Add(ticketValidity))
+		web.Value(w, http.StatusOK, map[string]string{"ticket": ticket})
 	}
-	if access.Of(r).ReadOnly {
-		web.Refuse(http.StatusForbidden, access.Name(r)+" may only read").Send(w)
-		return
-	}
-	query, who := web.Query(r), access.Rights(r)
-	task, owner := s.View.OwnedTask(who, query.Get("framework_id"), query.Get("task_id"))
-	container := containerOf(task)
-	if container == nil {
-		web.Refuse(http.StatusNotFound, "There is no running task '"+query.Get("task_id")+"'").Send(w)
-		return
-	}
-	agent := s.Agents.Address(task.GetAgentId().GetValue())
-	if agent == "" {
-		web.Unavailable("The agent of the task is not connected at the moment").Send(w)
-		return
-	}
-	opened := &target{r.Clone(context.Background()), agent, container, owner}
-	if err := opened.check(who); err != nil {
-		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
-		return
-	}
-	w.Header().Set("Cache-Control", "no-store")
-	ticket := uuid.NewString()
-	s.tickets.Put(ticket, opened, time.Now().Add(ticketValidity))
-	web.Value(w, http.StatusOK, map[string]string{"ticket": ticket})
 }
 
 // containerOf returns the container of a task; nil: it has none yet.
