@@ -259,6 +259,7 @@ func TestRemovalOfHostNamesItsVolume(t *testing.T) {
 
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/#/agents/" + agent}, nil)
 	b.press("Drain…")
+	b.eval("document.querySelector('dialog [name=move]:checked')?.click()")
 	b.clickFirst("there is a box for the removal", "[name=gone]", "true")
 	b.press("Drain")
 	b.awaitText("the only copy of the volume /data is left behind on host1.")

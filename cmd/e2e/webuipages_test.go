@@ -36,7 +36,12 @@ func TestWebUIAlertsAndImages(t *testing.T) {
 	add("name", "oncall", "type", "email", "url", "smtp://127.0.0.1:"+freePort(t), "email", "a@example.com, b@example.com")
 	b.awaitText("email: a@example.com, b@example.com")
 
-	b.pressIn("team", "Test…")
+	b.pressIn("team", "Change…")
+	b.fill("severity", "WARNING")
+	b.fits("receiver", os.Getenv("PICTURES"))
+	b.press("Change")
+	b.awaitText("Changed the receiver team.", "all problems, jobs")
+	b.pressIn("team", "Test…") // It has kept its URL.
 	b.press("Send")
 	b.awaitText("The receiver team has accepted the test.")
 	in.await(t, "/team", "TEST")

@@ -45,6 +45,13 @@ func TestWebUISecrets(t *testing.T) {
 	if text := b.text(); strings.Contains(text, "second value") {
 		t.Errorf("the page shows the value: %s", text)
 	}
+	c.await("app list -o json", `"deployments": []`)
+	b.pressIn("shop/db", "Former value…")
+	b.press("Restore")
+	c.await("app logs shop/web", "length 15")
+	c.await("app list -o json", `"deployments": []`)
+	c.run(0, "", "app stop shop/web")
+	b.awaitText("/shop/web not running")
 	b.fits("secrets", os.Getenv("PICTURES"))
 	c.run(0, "", "app delete --force shop/web")
 }

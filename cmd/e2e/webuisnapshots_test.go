@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"net/http"
 	"os"
 	"testing"
 	"time"
@@ -9,7 +10,7 @@ import (
 )
 
 // The page of the volumes shows their used sizes, takes a snapshot, and restores it. Before the user confirms, it warns
-// of changed secrets. It doesn't restore only one of the volumes that apps connect, even if another one has no snapshots.
+// of changed secrets. It asks before it restores only one of the volumes that apps connect, even if another one has no snapshots.
 func TestWebUISnapshots(t *testing.T) {
 	hosttest.Slow(t, "webui")
 	t.Parallel()
@@ -64,9 +65,9 @@ func TestWebUISnapshots(t *testing.T) {
 	b.visit("#/volumes")
 	b.awaitText("/lab/tables", "Restore…")
 	b.pressIn("/lab/tables", "Restore…")
-	b.awaitText("Its apps also use /lab/archive, /lab/log", "with --alone")
-	b.press("Restore")
-	b.awaitText("Not restored")
+	b.awaitText("Its apps also use /lab/archive, /lab/log", "Without a snapshot of that moment", "may not fit together")
+	b.await("the form needs the acceptance", "!document.querySelector('dialog form').checkValidity()")
+	c.master.request("POST", "/snapshots/replace", `{"together": true, "id": "`+c.lastSnapshotOf("/lab/tables")+`"}`, http.StatusConflict, nil)
 	b.fits("snapshots-together", os.Getenv("PICTURES"))
 	c.succeeds("", "app", "delete", "lab/db")
 }

@@ -9,7 +9,7 @@ import {groupsWith, mayAnywhere, mayIn} from './rights.js';
 import {table} from './table.js';
 import {severityBadge} from './troubles.js';
 
-/** @typedef {{name: string, type: string, group: string, severity?: string, events?: string[], email?: string[], host: string, delivered?: number, failing_since?: number, error?: string, waiting?: number, paused_by?: string, rejected?: string}} Receiver */
+/** @typedef {{name: string, type: string, group: string, severity?: string, events?: string[], email?: string[], from?: string, host: string, delivered?: number, failing_since?: number, error?: string, waiting?: number, paused_by?: string, rejected?: string}} Receiver */
 /** @typedef {{group: string, target?: string, until: number, creator?: string}} Silence */
 /** @typedef {{trouble: {severity: string, summary: string}, started: number, ended?: number}} Problem */
 
@@ -36,28 +36,34 @@ const types = {
   heartbeat: ['Heartbeat', 'It is requested every minute, so that another service notices when the cluster is down.'],
 };
 
-function add() {
-  const url = field('url', 'URL', {required: true, autocomplete: 'off', spellcheck: 'false', hint: types.slack[1]});
-  const mail = h('fieldset', {hidden: true, disabled: true}, field('email', 'Recipients', {type: 'email', multiple: true, required: true, hint: 'Separated by commas.'}),
-    field('from', 'Sender', {type: 'email', hint: 'Empty: the user of the mail server, or the first recipient.'}));
-  const filters = h('fieldset', null, field('severity', 'Problems', {options: [['WARNING', 'Warnings and critical problems'], ['CRITICAL', 'Only critical problems']]}),
-    field('events', 'Also finished deployments', {type: 'checkbox', value: 'deployments'}), field('events', 'Also runs of jobs', {type: 'checkbox', value: 'jobs'}));
-  const choose = (/** @type {any} */ {target: {value: type}}) => {
+/** Adds a receiver, or changes one. @param {Receiver} [former] */
+function editReceiver(former) {
+  const url = field('url', 'URL', {required: !former, placeholder: former && `unchanged, at ${former.host}`, autocomplete: 'off', spellcheck: 'false', hint: ' '});
+  const mail = h('fieldset', null, field('email', 'Recipients', {type: 'email', multiple: true, required: true, value: former?.email?.join(), hint: 'Separated by commas.'}),
+    field('from', 'Sender', {type: 'email', value: former?.from, hint: 'Empty: the user of the mail server, or the first recipient.'}));
+  const event = (/** @type {string} */ value, /** @type {string} */ label) => field('events', label, {type: 'checkbox', value, checked: !!former?.events?.includes(value)});
+  const filters = h('fieldset', null,
+    field('severity', 'Problems', {value: former?.severity, options: [['WARNING', 'Warnings and critical problems'], ['CRITICAL', 'Only critical problems']]}),
+    event('deployments', 'Also finished deployments'), event('jobs', 'Also runs of jobs'));
+  const choose = (/** @type {string} */ type) => {
     /** @type {Element} */ (url.lastChild).textContent = types[type][1];
     Object.assign(mail, {hidden: type !== 'email', disabled: type !== 'email'});
     Object.assign(filters, {hidden: type === 'heartbeat', disabled: type === 'heartbeat'});
   };
+  choose(former?.type ?? 'slack');
   ask({
-    title: 'Add a receiver', button: 'Add', about: 'The masters store the URL as a secret.',
-    fields: [h('div', {class: 'fields'}, field('name', 'Name', {required: true, placeholder: 'team', autocomplete: 'off', pattern: '[^.\\/]+', title: 'Lowercase letters, digits, - and _'}),
-      h('div', {oninput: choose}, field('type', 'Type', {options: Object.entries(types).map(([type, [title]]) => [type, title])}))),
-    url, mail, field('group', 'Group', {required: true, value: groupsWith('admin')[0], hint: 'Only problems in this group are sent. / includes those of hosts.'}), filters],
+    title: former ? `Change the receiver ${former.name}` : 'Add a receiver', button: former ? 'Change' : 'Add', about: 'The masters store the URL as a secret.',
+    fields: [h('div', {class: 'fields'},
+      field('name', 'Name', {required: true, value: former?.name, readonly: !!former, placeholder: 'team', autocomplete: 'off', pattern: '[^.\\/]+', title: 'Lowercase letters, digits, - and _'}),
+      h('div', {oninput: (/** @type {any} */ {target}) => choose(target.value)},
+        field('type', 'Type', {value: former?.type, options: Object.entries(types).map(([type, [title]]) => [type, title])}))),
+    url, mail, field('group', 'Group', {required: true, value: former?.group ?? groupsWith('admin')[0], hint: 'Only problems in this group are sent. / includes those of hosts.'}), filters],
     act: reporting(async (values) => {
       const [name, group] = [typed(values, 'name'), typed(values, 'group').replace(/^\/?/, '/')];
       const receiver = {type: typed(values, 'type'), group, severity: values.get('severity') ?? undefined, events: values.getAll('events'),
         email: typed(values, 'email').split(',').filter(Boolean), from: typed(values, 'from')};
-      const {unknown_target} = await (await send('PUT', receiverPath(name), {receiver, url: typed(values, 'url')})).json();
-      return [`Added the receiver ${name}. Check it with “Test…”.`, unknown_target && `The group ${group} has no recent tasks; check its name.`];
+      const {unknown_target} = await (await send('PUT', receiverPath(name), {receiver, url: typed(values, 'url'), replace: !!former})).json();
+      return [`${former ? 'Changed' : 'Added'} the receiver ${name}. Check it with “Test…”.`, unknown_target && `The group ${group} has no recent tasks; check its name.`];
     }),
   });
 }
@@ -86,9 +92,9 @@ const silence = () => ask({
 });
 
 /** @param {Silence} silence */
-const endSilence = ({target}) => ask({
+const endSilence = ({target, group}) => ask({
   title: `End the silence of ${target ?? 'all problems'}?`, button: 'End silence', about: 'Problems that still last are announced.',
-  act: reporting(async () => { await send('POST', '/silences', {target}); }),
+  act: reporting(async () => { await send('POST', `/silences?${new URLSearchParams({group})}`, {target}); }),
 });
 
 /** @param {Receiver} receiver */
@@ -119,7 +125,7 @@ const alertTables = ({receivers = [], silences, problems = []}, changed) => [tab
     {title: 'Group', cell: (receiver) => receiver.group, by: (receiver) => receiver.group},
     {title: 'Gets', cell: gets},
     {title: 'Status', cell: status},
-    {title: 'Change', cell: (receiver) => mayIn('admin', receiver.group) && [button('Test…', () => test(receiver)), ' ', button('Delete…', () => remove(receiver), true)]},
+    {title: 'Change', cell: (receiver) => mayIn('admin', receiver.group) && [button('Test…', () => test(receiver)), ' ', button('Change…', () => editReceiver(receiver)), ' ', button('Delete…', () => remove(receiver), true)]},
   ],
 }), silences && table({
   title: 'Silences', rows: silences, changed, stacked: true, empty: 'No silences.',
@@ -152,7 +158,7 @@ export const alertsPage = {
   },
   leave() { listed = result = undefined; },
   show: (changed) => [
-    heading('Alerts', undefined, mayAnywhere('admin') && [button('Add receiver…', add), button('Silence…', silence)]),
+    heading('Alerts', undefined, mayAnywhere('admin') && [button('Add receiver…', () => editReceiver()), button('Silence…', silence)]),
     h('div', {role: 'status'}, result && h('p', {class: result[1] ? 'notice hint' : 'notice plain'}, result.filter(Boolean).join(' '))),
     listed ? alertTables(listed, changed) : loading(),
   ],

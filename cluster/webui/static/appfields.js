@@ -1,7 +1,10 @@
-// The fields of an app's form for its domains, secrets and named volumes.
+// The fields of an app's form for its command, canaries, domains, secrets and named volumes.
 
-import {hidden, lines, pairs} from './definition.js';
+import {hidden, lines, pairs, unlessSame} from './definition.js';
 import {field, typed} from './dialog.js';
+import {apart} from './parts.js';
+import {read} from './request.js';
+import {mayIn} from './rights.js';
 
 const domainLabel = 'TROUPE_DOMAIN';
 
@@ -24,6 +27,49 @@ const isNamed = (volume) => !!volume.persistent?.name;
 /** Returns lines in the format of the flag --volume. @param {any} app @returns {string} */
 const volumeLines = (app) => (app.container?.volumes ?? []).filter(isNamed).map((/** @type {any} */ {persistent: {name, size}, containerPath, mode}) =>
   [name, containerPath, size > 0 && `${size}MB`, mode === 'RO' && 'ro'].filter(Boolean).join(':')).join('\n');
+
+/** Arguments, which Compose services have, are a list in JSON, as in a Dockerfile. @param {any} app */
+export const commandField = (app) => field('cmd', 'Command', {
+  rows: 2, value: app.args?.length > 0 ? JSON.stringify(app.args) : app.cmd, spellcheck: 'false', placeholder: 'python3 -m http.server $PORT0',
+  hint: 'A line for a shell, or arguments such as ["serve", "--quiet"]. Empty: the command of the image.',
+});
+
+/** Returns the field cmd or args. @param {FormData} values @param {any} app @returns {{cmd?: string, args?: string[]}} */
+export function commandFrom(values, app) {
+  const text = typed(values, 'cmd');
+  if (!/^\[\s*"/.test(text) || text === app.cmd?.trim()) return {cmd: unlessSame(text, app.cmd), args: app.args?.length === 0 ? [] : undefined};
+  try {
+    return {args: JSON.parse(text)};
+  } catch {
+    if (app.args?.length > 0 || text.startsWith('["')) throw new Error('Command: expected a list of arguments such as ["serve", "--quiet"].');
+    return {cmd: text}; // [ is also a command of the shell.
+  }
+}
+
+/** @param {any} app */
+export const canaryFields = ({upgradeStrategy: {canary} = {}}) => [
+  field('canaries', 'Canaries', {type: 'number', min: 0, value: canary ? canary.instances ?? 1 : '', hint: 'Additional instances that try an update first. Empty: none.'}),
+  field('promotion', 'Promote after seconds', {type: 'number', min: 0, step: 'any', value: canary?.promoteAfterSeconds ?? '', hint: 'Empty: wait for “Promote…”.'}),
+];
+
+/** @param {FormData} values @param {any} definition */
+export function applyCanaries(values, definition) {
+  const [instances, promotion] = [Number(typed(values, 'canaries')), typed(values, 'promotion')];
+  const {canary: former, ...strategy} = definition.upgradeStrategy ?? {};
+  if (promotion && !instances) throw new Error('Canaries: enter their number, or no time for their promotion.');
+  const canary = {...(!former || instances !== 1 || former.instances) && {instances}, ...promotion && {promoteAfterSeconds: Number(promotion)}};
+  if (instances || former) definition.upgradeStrategy = instances ? {...strategy, canary} : strategy;
+}
+
+/** Refuses new references to secrets that the master doesn't have, because no instance would start. @param {any} app @param {any} former */
+export async function checkSecrets(app, former) {
+  const sourcesOf = (/** @type {any} */ {secrets = {}}) => Object.values(secrets).map(({source}) => String(source).replace(/^\//, ''));
+  const added = sourcesOf(app).filter((name) => !sourcesOf(former).includes(name) && mayIn('viewer', `/${name}`));
+  if (apart || added.length === 0) return;
+  const {secrets = [], resolvers} = await read('/secrets'); // Resolvers on the agents have secrets of their own.
+  const unknown = added.find((name) => !secrets.some((/** @type {any} */ secret) => secret.name === name));
+  if (unknown !== undefined && !resolvers) throw new Error(`Secrets: there is no secret “${unknown}”. Create it on the page “Secrets” first.`);
+}
 
 /** @param {any} app */
 export const domainField = (app) => field('domain', 'Domain', {

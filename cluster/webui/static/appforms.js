@@ -1,8 +1,8 @@
 // Actions for apps and groups. All require a confirmation.
 
-import {applyVolumes, domainField, labelsFrom, variableFields, variablesFrom, volumeAndLabelFields} from './appfields.js';
+import {applyCanaries, applyVolumes, canaryFields, checkSecrets, commandField, commandFrom, domainField, labelsFrom, variableFields, variablesFrom, volumeAndLabelFields} from './appfields.js';
 import {plan} from './changes.js';
-import {define, unlessSame} from './definition.js';
+import {define} from './definition.js';
 import {ask, field, later, typed} from './dialog.js';
 import {h} from './dom.js';
 import {seconds, time} from './format.js';
@@ -62,6 +62,18 @@ export const killInstance = (app, task) => ask({
   act: () => send('DELETE', `${appPath(app.id)}/tasks/${encodeURIComponent(task.id)}`),
 });
 
+/** @param {App} app @param {string} task its ID */
+export const wipe = (app, task) => ask({
+  title: 'Give up this instance?', button: 'Give up', danger: true, about: [h('code', null, task), ' is replaced by an instance with empty volumes.'],
+  act: () => send('DELETE', `${appPath(app.id)}/tasks/${encodeURIComponent(task)}?wipe=true`),
+});
+
+/** @param {string} id */
+export const startGroup = (id) => ask({
+  title: `Start group ${id}?`, button: 'Start', about: 'Its stopped apps start with their former numbers of instances, and its paused jobs continue.',
+  act: (values) => operate(values, {kind: 'start', group: id}),
+});
+
 /** @param {string} id */
 const groupPath = (id) => `/v2/groups${escaped(id)}`;
 
@@ -101,7 +113,7 @@ const formOf = (app, made) => [
     field('id', 'ID', {value: app.id, required: true, readonly: made, placeholder: '/shop/web', hint: made ? undefined : 'Use slashes to place the app in a group.'}),
     field('image', 'Image', {value: app.container?.docker?.image ?? '', placeholder: 'nginx:1.29', hint: 'Empty: run the command without an image.'}),
     field('port', 'Port', {type: 'number', min: 1, max: 65535, value: app.container?.portMappings?.[0]?.containerPort || '', placeholder: '80', hint: 'Of the program in the image. A port on the host of each instance leads there.'})),
-  field('cmd', 'Command', {rows: 2, value: app.cmd, spellcheck: 'false', placeholder: 'python3 -m http.server $PORT0', hint: 'Empty: the command of the image.'}),
+  commandField(app),
   h('div', {class: 'fields'},
     !isComputed(app) && field('instances', 'Instances', {type: 'number', min: 0, value: app.instances ?? 1, required: true}),
     field('cpus', 'CPUs', {type: 'number', min: 0, step: 'any', value: app.cpus ?? 0.1, required: true}),
@@ -110,6 +122,7 @@ const formOf = (app, made) => [
   h('div', {class: 'fields'},
     domainField(app),
     field('health', 'HTTP health check path', {value: app.healthChecks?.find((/** @type {any} */ check) => check.path)?.path ?? '', placeholder: '/', hint: 'Empty: no health check.'})),
+  h('div', {class: 'fields'}, canaryFields(app)),
   h('div', {class: 'fields'}, variableFields(app)),
   h('div', {class: 'fields'}, volumeAndLabelFields(app)),
 ];
@@ -119,7 +132,9 @@ export function fromForm(values, app) {
   const text = (/** @type {string} */ name) => typed(values, name);
   const made = {...app, id: text('id'), instances: Number(text('instances')), cpus: Number(text('cpus')), mem: Number(text('mem')), disk: Number(text('disk'))};
   const set = (/** @type {string} */ name, /** @type {any} */ value) => { if (value) made[name] = value; else delete made[name]; };
-  set('cmd', unlessSame(text('cmd'), app.cmd));
+  const {cmd, args} = commandFrom(values, app);
+  set('cmd', cmd);
+  set('args', args);
   const {env, secrets} = variablesFrom(values, app);
   set('env', env);
   set('secrets', (app.secrets || Object.keys(secrets).length > 0) && secrets);
@@ -138,7 +153,12 @@ export function fromForm(values, app) {
     delete made.networks;
   }
   if (image && !made.networks && (app.confined || confines())) made.networks = app.networks ?? [{mode: 'container/bridge'}];
+  const needsPort = text('domain') !== (app.labels?.TROUPE_DOMAIN ?? '') && text('domain').split(',').some((domain) => /^[^:]+$/.test(domain));
+  if (image && needsPort && !port && !made.container.portMappings?.length && !app.portDefinitions?.length) {
+    throw new Error('Port: enter the port of the program in the image, so that requests for the domain reach it.');
+  }
   applyVolumes(values, made, app);
+  applyCanaries(values, made);
   const path = text('health');
   const checks = app.healthChecks ?? [];
   const at = checks.findIndex((/** @type {any} */ check) => check.path);
@@ -156,6 +176,7 @@ export const create = () => define({}, {
     return plan(app);
   },
   async act(app, values) {
+    await checkSecrets(app, {});
     const {parts: [{targets: [{id}]}]} = await operate(values, {kind: 'create', definitions: [app]});
     location.hash = `#/apps${id}`;
   },
@@ -169,6 +190,9 @@ export async function edit(app) {
   define(definition, {
     title: `Edit ${id}`, button: 'Deploy', form: (changed) => formOf(changed, true), fromForm, more: force(app),
     plan: (changed) => plan({...changed, id}, base),
-    act: (changed, values) => operate(values, {kind: 'put', base, definitions: [{...changed, id}]}, '&partialUpdate=false'),
+    async act(changed, values) {
+      await checkSecrets(changed, definition);
+      await operate(values, {kind: 'put', base, definitions: [{...changed, id}]}, '&partialUpdate=false');
+    },
   });
 }

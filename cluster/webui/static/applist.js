@@ -1,12 +1,12 @@
 // The lists of apps and pods, and the page of a group.
 
-import {destroyGroup, scaleGroup} from './appforms.js';
+import {destroyGroup, scaleGroup, startGroup} from './appforms.js';
 import {h} from './dom.js';
 import {domainsOf} from './domains.js';
 import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
 import {appStates, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {apart, badge, breakable, button, groupLogsLink, heading, link, missing, related} from './parts.js';
-import {groupJobs, noProject, readProject, revisionTable} from './project.js';
+import {groupJobs, noProject, readProject, revisionNotice, revisionTable} from './project.js';
 import {at, escaped, ifAbsent, read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {scalingLabel} from './scaling.js';
@@ -128,9 +128,10 @@ export function groupOf(id) {
       [project, exists] = await Promise.all([readProject(id), inMarathon]);
     },
     show: (changed) => !exists && project.revisions.length === 0 && !groupJobs(id, changed) ? missing('group', id) : [
-      heading(['Group ', id], undefined, groupLogsLink(id), mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Delete…', () => destroyGroup(id), true)]),
+      heading(['Group ', id], undefined, groupLogsLink(id), mayIn('deployer', id) && [button('Start…', () => startGroup(id)), button('Scale…', () => scaleGroup(id)), button('Delete…', () => destroyGroup(id), true)]),
+      h('div', null, revisionNotice(project)),
       appTable('Apps in the group', [...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), changed),
-      h('div', null, groupJobs(id, changed)), h('div', null, revisionTable(project, changed)),
+      h('div', null, groupJobs(id, changed)), h('div', null, revisionTable(id, project, changed)),
     ],
   };
 }

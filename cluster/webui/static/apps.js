@@ -1,7 +1,7 @@
 // The page of an app.
 
 import {withoutEscapes} from './ansi.js';
-import {create, destroy, edit, restart, scale, suspend, useVersion} from './appforms.js';
+import {create, destroy, edit, restart, scale, suspend, useVersion, wipe} from './appforms.js';
 import {appList, groupOf, shortImage} from './applist.js';
 import {changeList, hiddenValue, rotatedLabel} from './changes.js';
 import {hostName, tasksNamed} from './cluster.js';
@@ -34,6 +34,9 @@ import {readVolumes, volumePage, volumeTable} from './volumes.js';
 
 /** @param {App} app */
 const labelsOf = ({labels = {}}) => breakable(Object.entries(labels).filter(([key]) => key !== rotatedLabel).map(([key, value]) => `${key}=${value}`).join(', '));
+
+/** @param {{cmd?: string, args?: string[]}} app */
+const commandOf = ({cmd, args = []}) => (cmd || args.length > 0) && h('code', null, cmd || JSON.stringify(args));
 
 /** Returns the last lines that a failed instance wrote to stderr. @param {string} framework @param {any} failure */
 async function lastErrors(framework, {slaveId, taskId}) {
@@ -73,6 +76,7 @@ function changesOf(app, unused) {
   return !mayChange(app.id) ? {} : {
     'start': () => start(app), 'scale': () => scale(app, unused), 'restart': () => restart(app, unused),
     'promote': deployment && (() => promote(deployment.id)), 'cancel': deployment && (() => rollBack(deployment)), 'roll-back': () => useVersion(app),
+    'wipe': (_, task) => wipe(app, task),
   };
 }
 
@@ -212,7 +216,7 @@ export function oneApp(id) {
           ['Secret changed', app.labels?.[rotatedLabel] && ago(seconds(app.labels[rotatedLabel]))],
           ['Labels', labelsOf(app)],
           ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],
-          ['Command', app.cmd && h('code', null, app.cmd)],
+          ['Command', commandOf(app)],
         ])),
         h('div', null, domains && domainTable(domains)),
         h('div', {class: 'columns'}, eventTable({framework, name: taskName(id), ...versions, runs, abort: rollout.abort}, changed),

@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {badge, bar, button, facts, heading, link, logsOf, missing, notice, outputLinks, to} from './parts.js';
 import {reasonList} from './reasons.js';
 import {ifAbsent, read, send} from './request.js';
-import {mayReadFilesOf, mayRetry} from './rights.js';
+import {mayIn, mayReadFilesOf, mayRetry} from './rights.js';
 import {table} from './table.js';
 import {hostOf} from './tasks.js';
 
@@ -32,12 +32,26 @@ function batchProgress(status) {
   return [states.map((state) => `${status[state]} ${state}`).join(', '), bar((status.succeeded ?? 0) / all, (status.running ?? 0) / all, (status.failed ?? 0) / all)];
 }
 
-/** Returns the button that runs the failed and canceled items of a job again, or one of them. @param {any} status @param {any} [item] */
-const retryButton = (status, item) => (item ? item.state === 'FAILED' : !!(status.failed || status.canceled)) && mayRetry(status) && button('Retry…', () => ask({
-  title: `Retry ${item ? `item ${item.index ?? 0} of ` : ''}batch job ${status.id}?`, button: 'Retry',
-  about: item ? 'The item runs again.' : 'Its failed and canceled items run again. Those that have succeeded don’t.',
-  act: () => send('POST', `${batchPath}/${status.id}/retry${item ? `?items=${item.index ?? 0}` : ''}`),
-}));
+/** @param {any} status @param {any} [item] */
+const nameOf = (status, item) => `${item ? `item ${item.index ?? 0} of ` : ''}batch job ${status.id}`;
+
+/** @param {string} action @param {any} status @param {any} [item] */
+const change = (action, status, item) => send('POST', `${batchPath}/${status.id}/${action}${item ? `?items=${item.index ?? 0}` : ''}`);
+
+/** Returns the buttons that retry or cancel a job, or one of its items. @param {any} status @param {any} [item] */
+function changeButtons(status, item) {
+  const has = (/** @type {string[]} */ ...states) => states.some((state) => item ? (item.state ?? 'WAITING').toLowerCase() === state : status[state]);
+  return [
+    has('failed', 'canceled') && mayRetry(status) && button('Retry…', () => ask({
+      title: `Retry ${nameOf(status, item)}?`, button: 'Retry', act: () => change('retry', status, item),
+      about: item ? 'The item runs again.' : 'Its failed and canceled items run again. Those that have succeeded don’t.',
+    })), ' ',
+    has('waiting', 'running') && mayIn('deployer', status.job.group) && button('Cancel…', () => ask({
+      title: `Cancel ${nameOf(status, item)}?`, button: item ? 'Cancel item' : 'Cancel job', danger: true, act: () => change('cancel', status, item),
+      about: item ? 'It is stopped, and runs again only after “Retry…”.' : 'Its running items are stopped, and the waiting ones don’t start.',
+    }), true),
+  ];
+}
 
 /** @param {any[]} jobs @param {() => void} changed */
 function batchShares(jobs, changed) {
@@ -95,7 +109,7 @@ export function batchList() {
           {title: 'State', cell: batchBadge, by: (status) => status.state ?? ''},
           {title: 'Items', cell: batchProgress},
           {title: 'Reason', wide: true, cell: (status) => status.reason ?? ''},
-          {title: 'Change', wide: true, cell: (status) => retryButton(status)},
+          {title: 'Change', wide: true, cell: (status) => changeButtons(status)},
         ],
       })],
   };
@@ -137,7 +151,7 @@ export function oneBatchJob(id) {
       const total = Object.keys(batchKinds).reduce((sum, state) => sum + (status[state] ?? 0), 0);
       /** @type {any[]} */
       const rows = [...status.items ?? []].sort((a, b) => +(b.state === 'FAILED') - +(a.state === 'FAILED'));
-      return [heading(`Batch job ${id}`, batchBadge(status), retryButton(status)), reasonList(obstacles, 'Items are waiting.'), facts([
+      return [heading(`Batch job ${id}`, batchBadge(status), changeButtons(status)), reasonList(obstacles, 'Items are waiting.'), facts([
         ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', obstacles.length > 0 ? '' : status.reason], ['Image', job.image], ['User', job.user],
         ['Command', job.command && h('code', null, job.command.map(shellWord).join(' '))], ['Directory', job.directory], ['Output file', job.output],
       ]), table({
@@ -153,7 +167,7 @@ export function oneBatchJob(id) {
           {title: 'Attempts', number: true, wide: true, cell: (item) => `${item.attempts ?? 0}`},
           {title: 'Message', cell: (item) => item.message ?? ''},
           {title: 'Output', cell: (item) => itemOutput(status, item)},
-          {title: 'Change', wide: true, cell: (item) => !!job.array && retryButton(status, item)},
+          {title: 'Change', cell: (item) => !!job.array && changeButtons(status, item)},
         ],
       })];
     },

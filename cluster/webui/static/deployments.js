@@ -29,7 +29,7 @@ async function planned(deployment) {
 
 /** @param {any} deployment */
 export const rollBack = ({id}) => ask({
-  title: 'Roll back the deployment?', button: 'Roll back', wide: true, about: 'A new deployment restores the previous versions of the apps.', fields: later(planned(id)),
+  title: 'Undo the deployment?', button: 'Undo', wide: true, about: 'A new deployment restores the previous versions of the apps.', fields: later(planned(id)),
   act: () => cancel(id),
 });
 
@@ -47,7 +47,7 @@ export const deploymentTable = (rows, changed) => table({
     {title: 'Action', cell: ({currentActions}) => breakable(currentActions.map((/** @type {any} */ {action, app, pod}) => `${actions[action] ?? action} ${app ?? pod}`).join(', '))},
     {title: 'Step', cell: ({currentStep, totalSteps}) => h('span', {class: 'step'}, `${currentStep} of ${totalSteps}`, h('div', {class: 'bar', 'aria-hidden': 'true'}, h('progress', {class: 'offered', max: totalSteps, value: currentStep - 1})))},
     {title: 'Started', wide: true, cell: ({version}) => ago(seconds(version))},
-    {title: 'Change', cell: (deployment) => [...deployment.affectedApps, ...deployment.affectedPods].every(mayChange) && h('span', {class: 'actions'}, canaryButtons(deployment) ?? [button('Roll back…', () => rollBack(deployment)), button('Stop…', () => stop(deployment), true)])},
+    {title: 'Change', cell: (deployment) => [...deployment.affectedApps, ...deployment.affectedPods].every(mayChange) && h('span', {class: 'actions'}, canaryButtons(deployment) ?? [button('Undo…', () => rollBack(deployment)), button('Stop…', () => stop(deployment), true)])},
   ],
 });
 

@@ -1,6 +1,7 @@
 // The overview shows on one screen whether everything works. Each list begins with its worst entries, and links to the others.
 
 import {agentState, noAgents} from './agents.js';
+import {create} from './appforms.js';
 import {chronos, lastResult, readJobs, stateOf as stateOfJob} from './chronosstate.js';
 import {cluster, readAgent, readAgents, usage} from './cluster.js';
 import {h} from './dom.js';
@@ -8,9 +9,9 @@ import {ago, counted, measured, number, seconds} from './format.js';
 import {frameworkState} from './frameworks.js';
 import {loadCharts, loads, maxMeasured, percentage, readLoad} from './load.js';
 import {stateOf} from './marathonstate.js';
-import {badge, heading, link, loading, to} from './parts.js';
+import {badge, button, heading, link, loading, to} from './parts.js';
 import {read} from './request.js';
-import {seesOnlyGroups} from './rights.js';
+import {mayAnywhere, seesOnlyGroups} from './rights.js';
 import {servicesOf} from './services.js';
 import {compare} from './table.js';
 import {causes, readTroubles, severityKind, troublesOf, troubleTable} from './troubles.js';
@@ -156,6 +157,15 @@ function verdict(all) {
   return cluster.agents.size > 0 && (parts.apps.value || !has('marathon')) && (parts.jobs.value || !has('chronos')) && badge('All is well', 'good');
 }
 
+/** Says how to begin while the cluster has no host, or neither apps nor jobs. @param {Workload[]} all */
+function firstSteps(all) {
+  const step = (/** @type {any[]} */ ...content) => card('First steps', null, null, h('p', null, content));
+  if (!cluster.known || !mayAnywhere('deployer') || all.length > 0) return null;
+  if (cluster.agents.size === 0) return step('Add a host on which apps can run: ', h('code', null, 'troupe host add USER@HOST'));
+  return parts.apps.value && (parts.jobs.value || !has('chronos')) &&
+    step(button('Create an app…', create), ' or deploy a Compose project from its folder: ', h('code', null, 'troupe apply compose.yaml'));
+}
+
 /** The parts whose requests are running. A service that hangs must not delay the others. */
 const pending = new Set();
 
@@ -187,6 +197,7 @@ export const overview = {
       heading('Overview', verdict(all) || null, link('#/tasks', running === undefined ? 'All tasks' : `${counted(running, 'task')} running`)),
       parts.problems.error ? card('Problems', null, null, empty(parts.problems.error)) : problems.length === 0 ? h('div', {hidden: true}) :
         card('Problems', problems.length > limits.problems && `the first ${limits.problems} of ${number(problems.length)}`, link('#/problems', 'All problems'), troubleTable(problems.slice(0, limits.problems), true)),
+      firstSteps(all) || h('div', {hidden: true}),
       h('div', {class: 'cards'},
         h('div', null, has('marathon') || has('chronos') ? workloadCard(all) : frameworkCard(), parts.apps.value && deploymentCard(parts.apps.value)),
         h('div', null, hostCard(), backupCard())));

@@ -22,7 +22,7 @@ const of = (whose) => whose && [' of ', whose];
  */
 export function browse(agent, folder, file, whose = () => undefined) {
   if (file !== null) return fileView(agent, `${folder}/${file}`, folder, whose);
-  return folder.endsWith('/log') ? fileView(agent, folder) : folderView(agent, folder, whose);
+  return folder === '/slave/log' ? fileView(agent, folder) : folderView(agent, folder, whose);
 }
 
 /** @param {string} agent @param {string} path @param {string|null} [file] */

@@ -8,7 +8,7 @@ import {mayAnywhere, mayChange} from './rights.js';
 import {table} from './table.js';
 
 /** @typedef {{kind: string, id: string, tasks?: number, outdated?: number}} User */
-/** @typedef {{name: string, changed: number, author?: string, users?: User[]}} Secret */
+/** @typedef {{name: string, changed: number, author?: string, has_previous?: boolean, users?: User[]}} Secret */
 
 /** In the format of /secrets. @type {{secrets?: Secret[], problem?: string}|undefined} */
 let list;
@@ -22,6 +22,8 @@ async function restartUsers({name, users = []}) {
   });
 }
 
+const restartField = () => field('restart', 'Restart the apps that use it', {type: 'checkbox', checked: true});
+
 /** @param {Secret} [secret] */
 const set = (secret) => ask({
   title: secret ? `New value of ${secret.name}` : 'New secret', button: 'Set', wide: true,
@@ -29,7 +31,7 @@ const set = (secret) => ask({
   fields: [
     !secret && field('name', 'Name', {required: true, autocomplete: 'off', hint: 'shop/db is for the apps and jobs in the group /shop.'}),
     field('value', 'Value', {rows: 4, required: true, autocomplete: 'off', spellcheck: 'false', hint: 'A single line is stored without its line end.'}),
-    field('restart', 'Restart the apps that use it', {type: 'checkbox', checked: true}),
+    restartField(),
   ],
   async act(values) {
     const name = secret?.name ?? typed(values, 'name').replace(/^\//, '');
@@ -40,30 +42,40 @@ const set = (secret) => ask({
   },
 });
 
+/** @param {Secret} secret */
+const rollBack = ({name}) => ask({
+  title: `Restore the former value of ${name}?`, button: 'Restore', about: 'The present value becomes the former one.', fields: restartField(),
+  async act(values) {
+    const stored = await (await send('POST', `/secrets/${escaped(name)}?rollback=true`)).json();
+    if (values.has('restart')) await restartUsers(stored);
+  },
+});
+
 /** @param {User} user */
-function userLink({kind, id, outdated}) {
+function userLink({kind, id, tasks, outdated}) {
   const name = kind === 'job' ? link(to('jobs', id), `job ${id}`) : link(kind === 'pod' ? '#/apps' : `#/apps${escaped(id)}`, id);
-  return [name, !!outdated && [' ', badge(`${outdated} outdated`, 'warn')]];
+  return [name, !tasks && kind !== 'job' && [' ', badge('not running', 'over')], !!outdated && [' ', badge(`${outdated} outdated`, 'warn')]];
 }
 
 /** @type {Page} */
 export const secretList = {
   title: 'Secrets',
   async read() {
-    list = await read('/secrets');
+    list = await read('/secrets?definitions=true');
   },
   show: (changed) => [
     heading('Secrets', undefined, mayAnywhere('deployer') && button('New secret…', () => set())),
     list?.problem && notice(`Tasks with secrets can’t start: ${list.problem}`),
     !list ? loading() : table({
-      title: 'Stored secrets', rows: list.secrets ?? [], changed, empty: 'No secrets.',
+      title: 'Stored secrets', rows: list.secrets ?? [], changed, stacked: true, empty: 'No secrets.',
       text: (secret) => [secret.name, ...(secret.users ?? []).map(({id}) => id)].join(' '),
       columns: [
         {title: 'Name', cell: ({name}) => name, by: ({name}) => name},
         {title: 'Changed', cell: (secret) => ago(secret.changed), by: (secret) => secret.changed},
         {title: 'Author', wide: true, cell: ({author}) => author, by: ({author}) => author ?? ''},
         {title: 'Used by', cell: ({users}) => users?.map((user, i) => [i > 0 && ', ', userLink(user)]) ?? '–'},
-        {title: 'Change', cell: (secret) => mayChange(`/${secret.name}`) && button('Set value…', () => set(secret))},
+        {title: 'Change', cell: (secret) => mayChange(`/${secret.name}`) && [button('Set value…', () => set(secret)), ' ',
+          secret.has_previous && button('Former value…', () => rollBack(secret))]},
       ],
     }),
   ],

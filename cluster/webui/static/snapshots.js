@@ -1,20 +1,21 @@
 // Snapshots and used sizes of named volumes. Only the master has them.
 
-import {ask, field, typed} from './dialog.js';
+import {ask, field, later, typed} from './dialog.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, time} from './format.js';
 import {apart, breakable, button, link, notice, to, withCommands} from './parts.js';
 import {escaped, read, send} from './request.js';
-import {mayChange} from './rights.js';
+import {mayChange, mayIn} from './rights.js';
 import {table} from './table.js';
 
 /** @typedef {import('./volumes.js').Volume} Volume */
 /** @typedef {{id: string, volume?: string, path?: string, persistence_id?: string, time: number, bytes?: number, owner?: string, manual?: boolean}} Snapshot */
 /** @typedef {{used?: number, last?: number, snapshots: Snapshot[], setUp: boolean}} Usage */
+/** @typedef {{volumes: {name: string, generation: string}[], error?: string, progress?: string}} Restore */
 
 /** Reads the snapshots of this cluster, oldest first. If the master doesn't respond, `unknown` is set. */
 export async function readBackups() {
-  /** @type {{settings?: any, snapshots?: Snapshot[], problem?: string, damaged?: boolean, unknown?: boolean, sizes?: {agent_id: string, persistence_id: string, bytes?: number}[]}} */
+  /** @type {{settings?: any, snapshots?: Snapshot[], restores?: Restore[], problem?: string, damaged?: boolean, unknown?: boolean, sizes?: {agent_id: string, persistence_id: string, bytes?: number}[]}} */
   const {snapshots: all = [], sizes = [], ...status} = apart ? {unknown: true} : await read('/snapshots?sizes=true').catch(() => ({unknown: true}));
   const snapshots = all.filter((one) => one.owner === status.settings.owner || one.time <= status.settings.since);
   const byName = Map.groupBy(snapshots, ({volume}) => volume);
@@ -35,9 +36,9 @@ export const backupProblem = ({unknown, settings, problem, damaged}) => !unknown
 /** @param {string} name @param {string} [id] of a generation */
 export const volumeLink = (name, id = name) => link(to('volumes', ...name.split('/').filter(Boolean)), breakable(id));
 
-/** Sends a request whose failure can be in its body, because it takes long. @param {string} action @param {any} body @param {AbortSignal} [left] */
-async function perform(action, body, left) {
-  const {error, failures = []} = await (await send('POST', `/snapshots/${action}`, body, left)).json();
+/** Sends a request whose failure can be in its body, because it takes long. @param {string} action @param {any} body */
+async function perform(action, body) {
+  const {error, failures = []} = await (await send('POST', `/snapshots/${action}`, body)).json();
   const problems = [error, ...failures.map((/** @type {any} */ failure) => `${failure.volume} was not saved: ${failure.error}`)].filter(Boolean);
   if (problems.length > 0) throw new Error(problems.join('\n'));
 }
@@ -52,57 +53,66 @@ const create = ({name}) => ask({
   },
 });
 
-/** @param {string} method @param {string} id @param {string} [action] @param {any} [body] @returns {Promise<Volume>} */
-const change = async (method, id, action = '', body = undefined) =>
-  (await (await send(method, `/v2/volumes${escaped(id)}${action}`, body)).json()).volume;
+/** The buttons for the whole repository. */
+export const repositoryButtons = () => mayIn('admin', '/') && [
+  ['create', 'Snapshot all', 'All volumes and the masters’ state are saved. Tasks may be paused for a moment.'],
+  ['check', 'Check snapshots', 'The structure of the repository and a part of its data are read.'],
+  ['prune', 'Prune snapshots', 'Expired snapshots and unused data are removed from the repository.'],
+].map(([action, title, about]) => button(`${title}…`, () => ask({
+  title: `${title}?`, button: title, about,
+  act(_, say) {
+    say('This can take a long time…');
+    return perform(action, {});
+  },
+})));
 
-/**
- * Repeats a request until it returns a generation that meets a condition.
- * @param {() => Promise<Volume>} next @param {(volume: Volume) => boolean} done @param {(text: string) => void} say @param {AbortSignal} left
- */
-async function until(next, done, say, left) {
-  for (;;) {
-    left.throwIfAborted();
-    const volume = await next();
-    if (done(volume)) return volume;
-    say(volume.problem);
-    await new Promise((resolve) => setTimeout(resolve, 500));
-  }
+/** Returns what the user has to decide and know before the restore of a snapshot. @param {string} id */
+async function restoreFields(id) {
+  const {companions, missing, warning} = await read(`/snapshots/plan?id=${id}`);
+  const together = missing ? [] : [['together', 'Restore all of them']];
+  return [
+    companions && field('scope', `Its apps also use ${companions.join(', ')}`, {
+      options: [...together, ['alone', 'Restore only this volume']],
+      hint: missing ? `Without a snapshot of that moment: ${missing.join(', ')}.` : 'A database and its log must return to the same moment.',
+    }),
+    missing && field('mismatch', 'I accept that the volumes may not fit together.', {type: 'checkbox', required: true}),
+    warning && h('p', {class: 'warn'}, withCommands(`${capital(warning)}.`)),
+  ].filter(Boolean);
 }
 
-/** Takes the same steps as `troupe volume restore --snapshot`. @param {Volume} volume @param {string} [selected] the ID of a snapshot */
-function restore({name, snapshots}, selected = snapshots[snapshots.length - 1].id) {
+/** @param {string} name of a volume, which may be deleted @param {Snapshot[]} snapshots oldest first @param {string} [selected] the ID of one */
+function restore(name, snapshots, selected = snapshots[snapshots.length - 1].id) {
   const options = snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`]);
-  const warned = h('p', {role: 'alert', class: 'warn'});
-  const check = async (id = '') => {
-    const seen = warned.textContent;
-    const {companions, warning} = await read(`/snapshots/plan?id=${id}`);
-    warned.textContent = capital(warning);
-    if (companions || warning && warned.textContent !== seen) throw new Error('Not restored; see above.');
+  const planned = h('div');
+  let isPlanned = false;
+  const choose = (/** @type {string} */ id) => {
+    isPlanned = false;
+    planned.replaceChildren(later(restoreFields(id).finally(() => { isPlanned = true; })));
   };
-  const preview = (id = selected) => check(id).catch(() => {});
-  preview();
+  choose(selected);
   ask({
     title: `Restore ${name}?`, button: 'Restore', danger: true,
-    about: 'Its apps restart when the files are complete. The old files stay as a replaced generation. Keep this dialog open.',
-    fields: h('div', {onchange: (/** @type {any} */ event) => preview(event.target.value)}, field('snapshot', 'Snapshot', {options, value: selected}), warned),
-    async act(values, say, left) {
-      const chosen = typed(values, 'snapshot');
-      await check(chosen);
-      const {id} = await change('POST', name, '::restore?online=true', {});
-      try {
-        const next = await until(() => change('GET', id), ({available, state}) => available || state !== 'restoring', say, left);
-        if (next.state !== 'restoring') throw new Error('Another restore of the volume has replaced this one.');
-        say(`Filling ${id} on ${next.host}…`);
-        await perform('restore', {id: chosen, agent: {id: next.agentId}, persistence_id: next.persistenceId}, left);
-      } catch (error) {
-        await change('GET', id).then(({state}) => state === 'restoring' ? change('DELETE', id) : undefined).catch(() => {}); // Otherwise it stays in the list.
-        throw error;
-      }
-      await until(() => change('POST', id, '::commit?online=true'), ({state}) => state !== 'restoring', say, left);
+    about: 'Its apps restart when the files are complete. The old files stay as a replaced generation. The servers continue without this page.',
+    fields: [h('div', {onchange: (/** @type {any} */ event) => choose(event.target.value)}, field('snapshot', 'Snapshot', {options, value: selected})), planned],
+    act(values) {
+      if (!isPlanned) throw new Error('Wait until the effects of the restore are shown.');
+      return perform('replace', {id: typed(values, 'snapshot'), together: values.get('scope') === 'together', alone: values.get('scope') === 'alone'});
     },
   });
 }
+
+/** Shows the restores that are in progress or have failed. @param {Restore[]} restores */
+export const restoreNotices = (restores) => restores.map(({volumes, error, progress}) => {
+  const names = volumes.map(({name}) => name).join(', ');
+  return error ? notice(`The restore of ${names} has failed: `, withCommands(error)) :
+    h('p', {class: 'notice plain', role: 'status'}, `Restoring ${names}`, progress && [': ', withCommands(progress)], '.');
+});
+
+/** @param {Volume} volume */
+const cancelRestore = ({id, name}) => ask({
+  title: `Cancel the restore of ${name}?`, button: 'Cancel restore', danger: true, about: `The unfinished generation ${id} is deleted.`,
+  act: () => send('DELETE', `/v2/volumes${escaped(id)}`),
+});
 
 /** Whether the user may save and restore a generation. @param {Volume} volume */
 const isChangeable = (volume) => volume.setUp && ['ready', 'unavailable'].includes(volume.state) && mayChange(volume.name);
@@ -112,7 +122,9 @@ const isRestorable = (volume) => isChangeable(volume) && volume.member === undef
 
 /** @param {Volume} volume */
 export const snapshotButtons = (volume) => [
-  isChangeable(volume) && volume.state === 'ready' && [button('Snapshot…', () => create(volume)), ' '], isRestorable(volume) && button('Restore…', () => restore(volume)),
+  isChangeable(volume) && volume.state === 'ready' && [button('Snapshot…', () => create(volume)), ' '],
+  isRestorable(volume) && button('Restore…', () => restore(volume.name, volume.snapshots)),
+  volume.state === 'restoring' && mayChange(volume.name) && button('Cancel restore…', () => cancelRestore(volume), true),
 ];
 
 /** @param {Snapshot[]} snapshots oldest first @param {Volume[]} volumes @param {() => void} changed */
@@ -127,9 +139,10 @@ export function snapshotTable(snapshots, volumes, changed) {
       {title: 'ID', cell: ({id}) => h('code', null, id)},
       {title: 'Size', number: true, cell: (one) => bytes(one.bytes ?? 0), by: (one) => one.bytes ?? 0},
       {title: 'Kind', cell: ({manual}) => manual ? 'manual' : 'automatic'},
-      {title: 'Change', cell({id, volume: name = ''}) {
-        const volume = byID.get(name);
-        return volume && isRestorable(volume) && button('Restore…', () => restore(volume, id));
+      {title: 'Change', cell({id, volume: name, path}) {
+        const volume = byID.get(name ?? '');
+        return name && !path && (volume ? isRestorable(volume) : mayChange(name)) &&
+          button('Restore…', () => restore(name, snapshots.filter((one) => one.volume === name), id));
       }},
     ],
   });

@@ -1,6 +1,6 @@
 // The list of tasks, and the page of a task with its history.
 
-import {killTask} from './actions.js';
+import {downloadFile, killTask} from './actions.js';
 import {cluster, readTask, taskKey} from './cluster.js';
 import {h} from './dom.js';
 import {ago, amountsOf, amountsText, isOver, number, portsText, stateKind, stateName, time} from './format.js';
@@ -138,7 +138,8 @@ export function oneTask(framework, id) {
         heading(['Task ', nameOf(task)], [stateBadge(task.state), !isOver(task.state) && health(task)],
           ['stdout', 'stderr'].map((name) => h('a', {class: 'button', href: `${sandbox(task)}?file=${name}`}, name)),
           h('a', {class: 'button', href: sandbox(task)}, 'Files'), h('a', {class: 'button', href: logsOf(framework, task.name)}, 'All logs'),
-          task.state === 'TASK_RUNNING' && mayEnter(label('troupe.group') ?? '/', label('troupe.confined') === 'true') && terminalLink(framework, id, 'button'),
+          task.state === 'TASK_RUNNING' && mayEnter(label('troupe.group') ?? '/', label('troupe.confined') === 'true') &&
+            [button('File of its image…', () => downloadFile(task)), terminalLink(framework, id, 'button')],
           !isOver(task.state) && mayEnd(label('troupe.group') ?? '/', label('troupe.confined') === 'true') && button('Kill…', () => killTask(task), true)),
         reasons.show(),
         facts([

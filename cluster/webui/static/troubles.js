@@ -1,17 +1,18 @@
 // The problems of the cluster, with the most severe ones first.
 
-import {cluster, hostName} from './cluster.js';
+import {hostName} from './cluster.js';
 import {h} from './dom.js';
 import {ago, counted, number} from './format.js';
 import {frameworkPages} from './frameworks.js';
 import {badge, breakable, heading, link, loading, to} from './parts.js';
 import {at, read} from './request.js';
 import {servicesOf} from './services.js';
+import {searchFor, targetOf} from './steps.js';
 import {compare} from './table.js';
 
 /**
  * @typedef {{kind: string, severity: string, text: string, observer?: string, since?: number, affected?: string[], affected_count?:
- *   number, next?: string, hosts?: string[], consequences?: Trouble[]}} Trouble
+ *   number, next?: string, step?: import('./steps.js').Step, hosts?: string[], consequences?: Trouble[]}} Trouble
  */
 
 /** @type {Trouble[]|undefined} */
@@ -49,41 +50,12 @@ function serviceLink(kind, observer, hash) {
   return own && `${own.url.replace(/\/$/, '')}/${hash}`;
 }
 
-/**
- * The pages that answer the same question as a command, and the texts of the links to them.
- * @type {[RegExp, (name: string) => string, (name: string, observer: string) => string|undefined][]}
- */
-const answers = [
-  [/^troupe (?:why|app show|app promote|app cancel) (\/.+)$/, (id) => `Open app ${id}`,
-    (id, observer) => serviceLink('marathon', observer, `#/apps${id}`)],
-  [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, observer) => serviceLink('chronos', observer, to('jobs', name))],
-  [/^troupe batch show (\d+)$/, (id) => `Open batch job ${id}`, (id) => to('batch', id)],
-  [/^troupe job list$/, () => 'Open jobs', (_, observer) => serviceLink('chronos', observer, '#/jobs')],
-  [/^troupe cat (\S+) stderr$/, () => 'Read its error output', (task) => to('output', task, 'stderr')],
-  [/^troupe reactivate (.+)$/, (name) => `Open host ${cluster.agents.get(name)?.host ?? name}`, (name) => {
-    const found = [...cluster.agents.values()].find(({id, hostname}) => id === name || hostname === name);
-    return found && to('agents', found.id);
-  }],
-  [/^troupe why ([^/].*)$/, (name) => `See why: ${name}`, (name) => `#/search?${new URLSearchParams({for: name})}`],
-  [/^troupe (maintenance(?= )|masters$)/, (page) => `Open ${page}`, (page) => `#/${page}`],
-  [/^troupe quota$/, () => 'Open roles', () => '#/roles'],
-  [/^troupe trouble --master=([\w.:[\]-]+:\d+)/, (address) => `Open master ${address}`, (address) => `//${address}/`],
-];
-
-/**
- * Returns a link to the page that has the same answer as a command. For a shell command on a host, the link shows what the master knows
- * about the host.
- * @param {string} command @param {string} observer @param {string[]} hosts of the problem, as their agents are named
- */
-function nextStep(command, observer, hosts) {
-  const plain = command.replace(/ -- /, ' ').replace(/'([^']*)'/g, '$1');
-  for (const [form, title, page] of answers) {
-    const found = form.exec(plain);
-    const href = found && page(found[1], observer);
-    if (href) return h('a', {href, title: command}, breakable(title(found[1])));
-  }
-  const [, host] = /^ssh (\S+) /.exec(plain) ?? [];
-  return [h('code', {class: 'command'}, command), host && [' ', link(`#/search?${new URLSearchParams({for: hosts.length === 1 ? hosts[0] : host})}`, 'Details')]];
+/** Returns a link to the page for a problem's step. A command for a shell gets a link to what the master knows of its host. @param {Trouble} trouble */
+function nextStep({step, next, observer = '', hosts = []}) {
+  const target = step && targetOf(step);
+  const href = target?.service && target.href ? serviceLink(target.service, observer, target.href) : target?.href;
+  if (target && href) return h('a', {href, title: next}, breakable(target.title));
+  return next && [h('code', {class: 'command'}, next), hosts.length > 0 && [' ', h('a', {href: searchFor(hosts[0]).href}, 'Details')]];
 }
 
 /** Links to an affected app or job. @param {string} name such as "app /shop/web" @param {string} observer of the problem */
@@ -98,8 +70,8 @@ function affectedLink(name, observer) {
 }
 
 /** @param {Trouble} trouble @param {boolean} isConsequence @param {boolean} [brief] */
-function row({severity, text, observer = '', since, affected = [], affected_count = 0, next, hosts = [], consequences = []},
-  isConsequence, brief) {
+function row(trouble, isConsequence, brief) {
+  const {severity, text, observer = '', since, affected = [], affected_count = 0, consequences = []} = trouble;
   return h('tr', isConsequence ? {class: 'consequence'} : null,
     h('td', null, severityBadge(severity)),
     h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text),
@@ -108,7 +80,7 @@ function row({severity, text, observer = '', since, affected = [], affected_coun
         affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, observer)]),
         affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
-    h('td', null, next && nextStep(next, observer, hosts)));
+    h('td', null, nextStep(trouble)));
 }
 
 /** Returns the table of these problems. @param {Trouble[]} rows @param {boolean} [brief] consequences are only counted, and a single affected object is left out */

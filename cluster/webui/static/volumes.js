@@ -5,7 +5,7 @@ import {h} from './dom.js';
 import {ago, bytes, capital, megabytes, seconds} from './format.js';
 import {badge, breakable, heading, link, loading, missing, notice, withCommands} from './parts.js';
 import {read} from './request.js';
-import {backupProblem, readBackups, snapshotButtons, snapshotTable, volumeLink} from './snapshots.js';
+import {backupProblem, readBackups, repositoryButtons, restoreNotices, snapshotButtons, snapshotTable, volumeLink} from './snapshots.js';
 import {table} from './table.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
@@ -69,10 +69,13 @@ export function volumePage(name) {
       const volumes = all.volumes.filter((volume) => !name || volume.name === name);
       const snapshots = all.backups.snapshots.filter(({volume}) => !name || volume === name);
       if (name && volumes.length + snapshots.length === 0) return missing('volume', name);
+      const restores = all.backups.restores?.filter((restore) => !name || restore.volumes.some((volume) => volume.name === name)) ?? [];
+      const isFilled = (/** @type {Volume} */ {id}) => restores.some((restore) => !restore.error && restore.volumes.some(({generation}) => generation === id));
       const current = volumes.find(({id}) => id === name);
       return [
-        heading(name ? `Volume ${name}` : 'Volumes', current ? stateOfVolume(current) : name && volumes.length === 0 && badge('deleted', 'over')),
-        h('div', null, volumeProblems(volumes), backupProblem(all.backups), current?.member !== undefined && current.snapshots.length > 0 &&
+        heading(name ? `Volume ${name}` : 'Volumes', current ? stateOfVolume(current) : name && volumes.length === 0 && badge('deleted', 'over'),
+          !name && all.backups.settings && repositoryButtons()),
+        h('div', null, restoreNotices(restores), volumeProblems(volumes.filter((volume) => !isFilled(volume))), backupProblem(all.backups), current?.member !== undefined && current.snapshots.length > 0 &&
           h('p', {class: 'empty'}, withCommands('This volume belongs to a member. Only `troupe volume restore --whole_set` restores its snapshots, and it empties the volumes of the other members.'))),
         h('div', null, (!name || volumes.length > 0) && volumeTable(name ? 'Generations' : 'Named volumes', volumes, changed)),
         all.backups.settings && snapshotTable(snapshots, all.volumes, changed),

@@ -4,6 +4,7 @@ import {h} from './dom.js';
 import {capital, measured, portsText, stateName, time} from './format.js';
 import {link, to} from './parts.js';
 import {Refused, read} from './request.js';
+import {stepControl} from './steps.js';
 
 /** @typedef {{text: string, name?: string, task_id?: string, state?: string, resources?: any}} Value a part of a text */
 
@@ -32,11 +33,14 @@ export function plain(text, values = []) {
 }
 
 /** Replaces the advice for causes whose command is a button of the host's page. @type {Record<string, string>} */
-const pageAdvice = {deactivated: 'To undo this, use “Reactivate…”.', draining: 'When it is drained, use “Reactivate…” to use it again.'};
+const pageAdvice = {
+  deactivated: 'To undo this, use “Reactivate…” while it is connected.', draining: 'When it is drained, use “Reactivate…” to use it again.',
+  unreachable: 'Check the host and its agent. If it won’t return, use “Remove…” on its page.',
+};
 
 /** @param {any} reason @param {string} about */
-function adviceOf({cause, advice, next: [step] = []}, about) {
-  if (step?.action === 'task-file') return link(to('output', ...step.arguments), 'Read its error output');
+function adviceOf({cause, advice, next = []}, about) {
+  if (next.length > 0) return next.map((/** @type {import('./steps.js').Step} */ step) => stepControl(step));
   return advice && h('span', {class: 'empty'}, about === 'agent' && pageAdvice[cause] || advice);
 }
 

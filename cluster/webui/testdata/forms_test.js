@@ -51,3 +51,20 @@ assert.deepEqual(jobFromForm(form({...job, command: job.command.trim(), zone: 'U
 const dump = {...job, environmentVariables: [{name: 'PGPASSWORD', secret: 'shop/db'}], container: {type: 'MESOS', image: 'postgres:17', network: 'HOST'}};
 const typed = {...job, zone: 'UTC', parents: '', env: ''};
 assert.deepEqual(jobFromForm(form({...typed, image: 'postgres:18'}), dump), {...dump, container: {...dump.container, image: 'postgres:18'}});
+
+// Arguments are a list in JSON. A domain needs the port of the image.
+const service = {...app, args: ['sh', '-c', 'a\nb']};
+delete service.cmd;
+assert.deepEqual(edited({cmd: JSON.stringify(service.args)}, service), service);
+assert.deepEqual(edited({cmd: '["serve", "-v"]'}), {...service, args: ['serve', '-v']});
+assert.deepEqual(edited({cmd: '[ "$A" ] && serve'}, app).cmd, '[ "$A" ] && serve');
+assert.deepEqual(edited({cmd: 'run'}, service), {...app, cmd: 'run'});
+assert.throws(() => edited({cmd: '["serve"'}), /Command: expected/);
+assert.throws(() => edited({domain: 'shop.test'}, {}), /Port: enter the port/);
+assert.equal(edited({domain: 'shop.test', port: 80}, {}).container.portMappings[0].containerPort, 80);
+
+const canary = {...app, upgradeStrategy: {maximumOverCapacity: 1, canary: {}}};
+assert.deepEqual(edited({canaries: 1}, canary), canary);
+assert.deepEqual(edited({canaries: ''}, canary).upgradeStrategy, {maximumOverCapacity: 1});
+assert.deepEqual(edited({canaries: 2, promotion: 60}).upgradeStrategy, {canary: {instances: 2, promoteAfterSeconds: 60}});
+assert.throws(() => edited({promotion: 60}), /Canaries: enter/);
