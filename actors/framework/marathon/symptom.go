@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -226,7 +227,9 @@ func (m *Marathon) stuckTrouble(s *framework.Session, a *app) *trouble.Trouble {
 		return nil
 	}
 	d := m.locks[a.id()]
-	stuck := &trouble.Trouble{Kind: "deployment_stuck", Severity: m.severityOf(s, a), Since: inSeconds(d.progress.at), Next: "troupe why " + a.id()}
+	stuck := &trouble.Trouble{
+		Kind: "deployment_stuck", Severity: m.severityOf(s, a), Since: inSeconds(d.progress.at), Step: reason.Do(reason.Explain, a.id()),
+	}
 	if d.actions[a.id()].GetAction() == releaseApplication {
 		stuck.Text = fmt.Sprintf("the release of app %s hasn't finished after %v minutes", a.id(), stallTime.Minutes())
 		return stuck
@@ -261,7 +264,8 @@ func (m *Marathon) unreadyTrouble(s *framework.Session, a *app, delay time.Durat
 		return nil
 	}
 	one := &trouble.Trouble{
-		Kind: "app_unready", Severity: m.severityOf(s, a), Since: inSeconds(since), Text: "app " + a.id() + " has " + a.readyText(), Next: "troupe why " + a.id(),
+		Kind: "app_unready", Severity: m.severityOf(s, a), Since: inSeconds(since), Text: "app " + a.id() + " has " + a.readyText(),
+		Step:   reason.Do(reason.Explain, a.id()),
 		Reason: reasonUnready,
 	}
 	if a.explainUnready(one); a.wanted() == 0 { // If the earlier step is stuck, that is reported.
@@ -373,7 +377,7 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 			}
 			worst = &trouble.Trouble{
 				Kind: ingress.KindUnserved, Severity: severity, Reason: problem.Cause, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,
-				Affected: []string{"app " + a.id()}, AffectedCount: 1, Next: "troupe why " + a.id(),
+				Affected: []string{"app " + a.id()}, AffectedCount: 1, Step: reason.Do(reason.Explain, a.id()),
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -134,7 +135,7 @@ func finishedTrouble(a *app) *trouble.Trouble {
 		remedy = "add `restart: always` to the service"
 	}
 	return &trouble.Trouble{
-		Kind: "app_finished", Severity: severity, Next: "troupe why " + a.id(),
+		Kind: "app_finished", Severity: severity, Step: reason.Do(reason.Explain, a.id()),
 		Text: fmt.Sprintf("app %s has lost %d of %d instances, which exited with status 0; %s", a.id(), a.record.GetFinished(), current.GetInstances(), remedy),
 	}
 }
@@ -144,7 +145,7 @@ func (m *Marathon) canaryTrouble(s *framework.Session, id string) *trouble.Troub
 	for _, traffic := range m.ingress.Traffic(s.Now(), id) {
 		if traffic.Failing {
 			return &trouble.Trouble{
-				Kind: "canary_failing", Severity: trouble.Severity_WARNING, Next: "troupe app cancel " + id, Reason: traffic.Version,
+				Kind: "canary_failing", Severity: trouble.Severity_WARNING, Step: reason.Do(reason.Cancel, id), Reason: traffic.Version,
 				Text: fmt.Sprintf("the canaries of app %s have failed %.0f of %.0f requests", id, traffic.Errors, traffic.Requests),
 			}
 		}

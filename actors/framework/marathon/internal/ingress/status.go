@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -264,7 +265,8 @@ func (g *Ingress) Problems(now time.Time) (found []*pb.ProblemRecord) {
 		for name, label := range r.unmet.All() {
 			if g.hasBuiltin(now) {
 				found = append(found, &pb.ProblemRecord{AppId: id, Subject: name, Trouble: &trouble.Trouble{
-					Kind: kindDenied, Severity: trouble.Severity_CRITICAL, Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1,
+					Kind: kindDenied, Severity: trouble.Severity_CRITICAL, Step: reason.Do(reason.Explain, id),
+					Affected: []string{"app " + id}, AffectedCount: 1,
 					Text: fmt.Sprintf("domain %s of app %s: %s; use HAProxy, or remove the label", name, id, denial(label).Text),
 				}})
 			}
@@ -277,7 +279,9 @@ func (g *Ingress) Problems(now time.Time) (found []*pb.ProblemRecord) {
 			continue
 		}
 		id := g.certificateOwner(name)
-		one := &trouble.Trouble{Severity: trouble.Severity_WARNING, Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1}
+		one := &trouble.Trouble{
+			Severity: trouble.Severity_WARNING, Step: reason.Do(reason.Explain, id), Affected: []string{"app " + id}, AffectedCount: 1,
+		}
 		if soon {
 			one.Kind, one.Text = kindExpires, fmt.Sprintf("certificate of %s %s", name, c.expiry(now))
 		} else if problem.Cause == keptCause {
