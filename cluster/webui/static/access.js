@@ -85,7 +85,7 @@ export function accessPage() {
       h('div', {role: 'status'}, remarks && h('p', {class: 'notice hint'}, withCommands(remarks))),
       created && h('p', {class: 'notice hint'}, 'Copy this line into a file for --credential. It can’t be shown again.\n', h('code', null, created)),
       grants && table({
-        title: 'Grants', rows: grants, changed, stacked: true, text: (grant) => `${grant.principal} ${grant.level} ${grant.group}`,
+        title: 'Grants', rows: grants, changed, text: (grant) => `${grant.principal} ${grant.level} ${grant.group}`,
         empty: 'No grants.',
         columns: [
           {title: 'Group', cell: (grant) => grant.group, by: (grant) => grant.group},
@@ -95,7 +95,7 @@ export function accessPage() {
         ],
       }),
       grants && mayAnywhere('admin') && table({
-        title: 'Tokens', rows: tokens, changed, stacked: true, text: (token) => token.name, empty: 'No tokens. A token is a credential for CI or another program.',
+        title: 'Tokens', rows: tokens, changed, text: (token) => token.name, empty: 'No tokens. A token is a credential for CI or another program.',
         columns: [
           {title: 'Name', cell: (token) => token.name, by: (token) => token.name},
           {title: 'Grants', cell: (token) => token.grants.map(({level, group}) => `${level} of ${group}`).join(', ')},

@@ -46,10 +46,10 @@ export function actorTrees(id) {
       text: (row) => `${row.name} ${row.kind} ${titleOf(row.process)}`, section: (row) => titleOf(row.process),
       columns: [
         {title: 'Name', cell: (row) => h('span', {title: row.pid}, row.depth > 0 && `${'\u2003'.repeat(row.depth - 1)}└ `, row.name)},
-        {title: 'Kind', wide: true, cell: (row) => row.kind, by: (row) => row.kind},
-        {title: 'After a panic', wide: true, cell: (row) => row.policy},
+        {title: 'Kind', cell: (row) => row.kind, by: (row) => row.kind},
+        {title: 'After a panic', cell: (row) => row.policy},
         figure('Restarts', 'restarts'), figure('Mailbox', 'mailbox'),
-        {...figure('Wait (s)', 'wait_seconds'), wide: true}, {...figure('Handled', 'handled'), wide: true},
+        figure('Wait (s)', 'wait_seconds'), figure('Handled', 'handled'),
       ],
     }),
   };

@@ -71,10 +71,10 @@ export const agentList = {
       {title: 'Host', cell: (agent) => link(to('agents', agent.id), `${agent.host}:${agent.port}`), by: (agent) => `${agent.host}:${agent.port}`},
       {title: 'State', cell: agentState, by: stateOf},
       ...loads.map(({title, share}) => ({
-        title: `${title} used`, number: true, wide: title === 'Disk', cell: (/** @type {Agent} */ {id}) => percentage(share(id)), by: (/** @type {Agent} */ {id}) => share(id) ?? 0,
+        title: `${title} used`, number: true, cell: (/** @type {Agent} */ {id}) => percentage(share(id)), by: (/** @type {Agent} */ {id}) => share(id) ?? 0,
       })),
-      ...shareColumns((/** @type {Agent} */ agent) => agent.used, (agent) => agent.total).filter(({title}) => title !== 'Disk').map((column) => ({...column, title: `${column.title} allocated`, wide: true})),
-      {title: 'Registered', wide: true, cell: (agent) => ago(agent.registered), by: (agent) => agent.registered},
+      ...shareColumns((/** @type {Agent} */ agent) => agent.used, (agent) => agent.total).filter(({title}) => title !== 'Disk').map((column) => ({...column, title: `${column.title} allocated`})),
+      {title: 'Registered', cell: (agent) => ago(agent.registered), by: (agent) => agent.registered},
     ],
   })],
 };

@@ -116,7 +116,7 @@ const length = ({started, ended = Date.now() / 1000}) => ended - started;
 
 /** @param {NonNullable<typeof listed>} lists @param {() => void} changed */
 const alertTables = ({receivers = [], silences, problems = []}, changed) => [table({
-  title: 'Receivers', rows: receivers, changed, stacked: true,
+  title: 'Receivers', rows: receivers, changed,
   empty: 'No receivers: problems are not sent anywhere.',
   text: (receiver) => `${receiver.name} ${destination(receiver)} ${receiver.group}`,
   columns: [
@@ -128,7 +128,7 @@ const alertTables = ({receivers = [], silences, problems = []}, changed) => [tab
     {title: 'Change', cell: (receiver) => mayIn('admin', receiver.group) && [button('Test…', () => test(receiver)), ' ', button('Change…', () => editReceiver(receiver)), ' ', button('Delete…', () => remove(receiver), true)]},
   ],
 }), silences && table({
-  title: 'Silences', rows: silences, changed, stacked: true, empty: 'No silences.',
+  title: 'Silences', rows: silences, changed, empty: 'No silences.',
   text: (silence) => `${silence.target ?? ''} ${silence.group}`,
   columns: [
     {title: 'Target', cell: (silence) => h('bdi', null, silence.target ?? 'all problems')},
@@ -138,7 +138,7 @@ const alertTables = ({receivers = [], silences, problems = []}, changed) => [tab
     {title: 'Change', cell: (silence) => mayIn('admin', silence.group) && button('End…', () => endSilence(silence))},
   ],
 }), table({
-  title: 'Problems of the last week', rows: problems, changed, stacked: true,
+  title: 'Problems of the last week', rows: problems, changed,
   empty: 'No problem has lasted a minute.',
   text: (problem) => problem.trouble.summary,
   columns: [

@@ -29,7 +29,7 @@ function appLink(id) {
 }
 
 /** Returns the state of an app in a list, with the reason if it doesn't work. @param {App} app */
-export const appState = (app) => [badge(...stateOf(app)), hasFailed(app) && h('small', {class: 'hits wide'}, app.lastTaskFailure.message)];
+export const appState = (app) => [badge(...stateOf(app)), hasFailed(app) && h('small', {class: 'hits'}, app.lastTaskFailure.message)];
 
 /** The states of apps, with the worst first. */
 const states = Object.keys(appStates);
@@ -79,11 +79,11 @@ function appTable(title, apps, changed) {
       {title: 'State', cell: appState, by: (app) => states.indexOf(stateOf(app)[0])},
       {title: 'Running', number: true, by: (app) => app.tasksRunning,
         cell: (app) => [`${number(app.tasksRunning)} of ${number(app.instances)}`, app.tasksUnhealthy > 0 && h('small', {class: 'hits'}, `${number(app.tasksUnhealthy)} unhealthy`)]},
-      {title: 'Image', wide: true, cell: (app) => shortImage(imageOf(app)), by: imageOf},
-      {title: 'Domain', wide: true, cell: (app) => domainsOf(app).map((name) => h('div', null, name)), by: (app) => domainsOf(app)[0]},
-      {title: 'CPUs', number: true, wide: true, cell: (app) => number(app.cpus * app.instances), by: (app) => app.cpus * app.instances},
+      {title: 'Image', cell: (app) => shortImage(imageOf(app)), by: imageOf},
+      {title: 'Domain', cell: (app) => domainsOf(app).map((name) => h('div', null, name)), by: (app) => domainsOf(app)[0]},
+      {title: 'CPUs', number: true, cell: (app) => number(app.cpus * app.instances), by: (app) => app.cpus * app.instances},
       {title: 'Memory', number: true, by: (app) => app.mem * app.instances,
-        cell: (app) => [memory.has(taskName(app.id)) && h('span', {class: 'wide'}, `${bytes(memory.get(taskName(app.id)) ?? 0)} of `), megabytes(app.mem * app.instances)]},
+        cell: (app) => [memory.has(taskName(app.id)) && h('span', null, `${bytes(memory.get(taskName(app.id)) ?? 0)} of `), megabytes(app.mem * app.instances)]},
     ],
   });
 }
@@ -98,8 +98,8 @@ const podTable = (rows, changed) => table({
     {title: 'Pod', cell: (pod) => [pod.id, scalingLabel(pod.spec)], by: (pod) => pod.id},
     {title: 'State', cell: (pod) => badge(stateName(pod.status), pod.status === 'STABLE' ? 'good' : 'warn'), by: (pod) => pod.status},
     {title: 'Instances', number: true, cell: (pod) => `${number(pod.instances?.length ?? 0)} of ${number(pod.spec.scaling?.instances ?? 1)}`},
-    {title: 'Containers', wide: true, cell: (pod) => pod.spec.containers.map((/** @type {any} */ container) => container.name).join(', ')},
-    {title: 'Since', wide: true, cell: (pod) => ago(seconds(pod.statusSince)), by: (pod) => pod.statusSince},
+    {title: 'Containers', cell: (pod) => pod.spec.containers.map((/** @type {any} */ container) => container.name).join(', ')},
+    {title: 'Since', cell: (pod) => ago(seconds(pod.statusSince)), by: (pod) => pod.statusSince},
   ],
 });
 

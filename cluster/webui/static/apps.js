@@ -84,7 +84,7 @@ function changesOf(app, unused) {
 const versionTable = (app, {versions, definitions, failed, authors, differences}, changed) => table({
   title: 'Versions', rows: versions.map((version, i) => ({version, i})), first: 10, changed, columns: [
     {title: 'Created', cell: ({version}) => h('span', {title: `Version ${version}`}, ago(seconds(version)))},
-    ...authors ? [{title: 'Author', wide: true, cell: (/** @type {{version: string}} */ {version}) => authors[version]}] : [],
+    ...authors ? [{title: 'Author', cell: (/** @type {{version: string}} */ {version}) => authors[version]}] : [],
     {title: 'Result', cell: ({version}) => failed.includes(version) ? badge('failed', 'bad') : version !== app.version || stateOf(app)[1] !== 'bad' && app.deployments.length === 0 ? badge('worked', 'good') : badge(...stateOf(app))},
     {title: 'Changes', cell({version, i}) {
       if (i === versions.length - 1) return 'created';

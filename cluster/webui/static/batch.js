@@ -105,11 +105,11 @@ export function batchList() {
         text: (status) => `${status.id} ${status.job.name} ${status.job.group} ${status.state ?? 'waiting'}`,
         columns: [
           {title: 'Job', cell: (status) => link(to('batch', `${status.id}`), `${status.id} ${status.job.name}`), by: (status) => status.id},
-          {title: 'Group', wide: true, cell: (status) => status.job.group, by: (status) => status.job.group},
+          {title: 'Group', cell: (status) => status.job.group, by: (status) => status.job.group},
           {title: 'State', cell: batchBadge, by: (status) => status.state ?? ''},
           {title: 'Items', cell: batchProgress},
-          {title: 'Reason', wide: true, cell: (status) => status.reason ?? ''},
-          {title: 'Change', wide: true, cell: (status) => changeButtons(status)},
+          {title: 'Reason', cell: (status) => status.reason ?? ''},
+          {title: 'Change', cell: (status) => changeButtons(status)},
         ],
       })],
   };
@@ -164,7 +164,7 @@ export function oneBatchJob(id) {
         columns: [
           {title: 'Index', cell: (item) => `${item.index ?? 0}`, by: (item) => item.index ?? 0},
           {title: 'State', cell: batchBadge, by: (item) => item.state ?? ''},
-          {title: 'Attempts', number: true, wide: true, cell: (item) => `${item.attempts ?? 0}`},
+          {title: 'Attempts', number: true, cell: (item) => `${item.attempts ?? 0}`},
           {title: 'Message', cell: (item) => item.message ?? ''},
           {title: 'Output', cell: (item) => itemOutput(status, item)},
           {title: 'Change', cell: (item) => !!job.array && changeButtons(status, item)},

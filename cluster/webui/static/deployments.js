@@ -46,7 +46,7 @@ export const deploymentTable = (rows, changed) => table({
     {title: 'Apps', cell: ({affectedApps, affectedPods}) => [...affectedApps.map(appLink), ...affectedPods.map(podLink)].map((id, i) => [i > 0 && ', ', id])},
     {title: 'Action', cell: ({currentActions}) => breakable(currentActions.map((/** @type {any} */ {action, app, pod}) => `${actions[action] ?? action} ${app ?? pod}`).join(', '))},
     {title: 'Step', cell: ({currentStep, totalSteps}) => h('span', {class: 'step'}, `${currentStep} of ${totalSteps}`, h('div', {class: 'bar', 'aria-hidden': 'true'}, h('progress', {class: 'offered', max: totalSteps, value: currentStep - 1})))},
-    {title: 'Started', wide: true, cell: ({version}) => ago(seconds(version))},
+    {title: 'Started', cell: ({version}) => ago(seconds(version))},
     {title: 'Change', cell: (deployment) => [...deployment.affectedApps, ...deployment.affectedPods].every(mayChange) && h('span', {class: 'actions'}, canaryButtons(deployment) ?? [button('Undo…', () => rollBack(deployment)), button('Stop…', () => stop(deployment), true)])},
   ],
 });

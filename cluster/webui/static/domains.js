@@ -28,6 +28,6 @@ export const domainTable = (domains) => table({
   columns: [
     {title: 'Address', cell: ({url}) => h('span', {class: 'name-whole'}, urlLink(url))},
     {title: 'State', cell: state},
-    {title: 'Certificate expires', wide: true, cell: ({expires}) => expires?.slice(0, 10)},
+    {title: 'Certificate expires', cell: ({expires}) => expires?.slice(0, 10)},
   ],
 });

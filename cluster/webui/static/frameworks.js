@@ -38,10 +38,10 @@ export const frameworkList = {
           of(framework).tasks > 0 && [' ', h('small', null, of(framework).example, of(framework).tasks > 1 && ', …')]], by: ({framework_info: info}) => info.name},
         {title: 'State', cell: frameworkState},
         {title: 'Tasks', number: true, cell: (framework) => number(of(framework).tasks), by: (framework) => of(framework).tasks},
-        {title: 'Roles', wide: true, cell: ({framework_info: info}) => rolesOf(info), by: ({framework_info: info}) => rolesOf(info)},
-        {title: 'User', wide: true, cell: ({framework_info: info}) => info.user, by: ({framework_info: info}) => info.user},
+        {title: 'Roles', cell: ({framework_info: info}) => rolesOf(info), by: ({framework_info: info}) => rolesOf(info)},
+        {title: 'User', cell: ({framework_info: info}) => info.user, by: ({framework_info: info}) => info.user},
         ...resourceColumns(of).filter(({title}) => title !== 'GPUs'),
-        {title: 'Registered', wide: true, cell: (framework) => when(framework.registered_time), by: (framework) => framework.registered_time?.nanoseconds},
+        {title: 'Registered', cell: (framework) => when(framework.registered_time), by: (framework) => framework.registered_time?.nanoseconds},
       ],
     });
     const all = [...cluster.frameworks.values()];

@@ -47,7 +47,7 @@ export function imageList() {
       heading('Images', !!list?.bytes && h('span', {class: 'empty'}, `${bytes(list.bytes)} on each master`)),
       list?.users_unknown && notice(`Users may be missing, so no image can be deleted: ${list.users_unknown}`),
       table({
-        title: 'Pushed images', rows: list?.images ?? [], changed, stacked: true,
+        title: 'Pushed images', rows: list?.images ?? [], changed,
         empty: list && ['No images. ', h('code', null, 'troupe apply'), ' builds and pushes those of a Compose file, and ', h('code', null, 'troupe image push'), ' any other.'],
         text: ({repository, digest, tags = [], users = []}) => [repository, digest, ...tags, ...users.map(({id}) => id)].join(' '),
         columns: [

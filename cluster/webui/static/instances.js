@@ -26,14 +26,14 @@ export const portLinks = ({host, ports = []}) => ports.map((/** @type {number} *
 /** @param {App} app @param {string} framework @returns {import('./table.js').Column<any>[]} */
 const taskColumns = (app, framework) => [
   {title: 'Instance', cell: (task) => instanceLink(framework, task.id)},
-  {title: 'Host', wide: true, cell: (task) => task.ports?.length ? portLinks(task) : hostName(task.host)},
+  {title: 'Host', cell: (task) => task.ports?.length ? portLinks(task) : hostName(task.host)},
   {title: 'State', cell: (task) => [stateBadge(task.state), marks(task)]},
   {title: 'Health', cell: (task) => !!app.healthChecks?.length && health(task)},
-  {title: 'Version', wide: true, cell: ({version}) => h('span', {title: `Version ${version}`}, version < (app.versionInfo?.lastConfigChangeAt ?? '') ? ['of ', ago(seconds(version))] : 'latest')},
-  {title: 'Started', wide: true, cell: (task) => ago(seconds(task.startedAt ?? task.stagedAt))},
+  {title: 'Version', cell: ({version}) => h('span', {title: `Version ${version}`}, version < (app.versionInfo?.lastConfigChangeAt ?? '') ? ['of ', ago(seconds(version))] : 'latest')},
+  {title: 'Started', cell: (task) => ago(seconds(task.startedAt ?? task.stagedAt))},
   {title: 'Output', cell: (task) => outputLinks(framework, task.slaveId, task.id)},
-  {title: 'Terminal', wide: true, cell: (task) => servicesOf('marathon').length > 0 && task.state === 'TASK_RUNNING' && mayEnter(app.id, !!app.confined) && terminalLink(framework, task.id)},
-  {title: 'Change', wide: true, cell: (task) => mayChange(app.id) && button('Kill…', () => killInstance(app, task), true)},
+  {title: 'Terminal', cell: (task) => servicesOf('marathon').length > 0 && task.state === 'TASK_RUNNING' && mayEnter(app.id, !!app.confined) && terminalLink(framework, task.id)},
+  {title: 'Change', cell: (task) => mayChange(app.id) && button('Kill…', () => killInstance(app, task), true)},
 ];
 
 /** @param {App} app @param {string} framework @param {() => void} changed */
@@ -53,10 +53,10 @@ export function memberTable(app, framework, volumes, changed) {
   /** @typedef {typeof rows[number]} Member */
   /** @type {Record<string, (member: Member) => any>} */
   const withoutTask = {Host: ({own}) => hostName(own[0]?.host), State: () => app.instances === 0 ? badge('stopped', 'over') : badge('not running', 'bad')};
-  const [instance, host, state, healthy, ...others] = taskColumns(app, framework).map(({title, wide, cell}) =>
-    ({title, wide: wide && title !== 'Host', cell: (/** @type {Member} */ member) => member.task ? cell(member.task) : withoutTask[title]?.(member)}));
+  const [instance, host, state, healthy, ...others] = taskColumns(app, framework).map(({title, cell}) =>
+    ({title, cell: (/** @type {Member} */ member) => member.task ? cell(member.task) : withoutTask[title]?.(member)}));
   return table({
-    title: 'Members', rows: app.tasks ? rows : [], changed, stacked: true,
+    title: 'Members', rows: app.tasks ? rows : [], changed,
     columns: [
       {title: 'Member', cell: ({number, task, own}) => h('strong', {class: 'whole'}, task?.memberName ?? own[0]?.memberName ?? number)},
       ...app.primary ? [{title: 'Role', cell: (/** @type {Member} */ {task}) => task?.primary ? 'primary' : task?.primary === false && task.state === 'TASK_RUNNING' ? 'standby' : ''}] : [],

@@ -29,7 +29,7 @@ const nextOf = (job) => {
   if (job.retry) return h('time', {title: 'The last attempt failed.'}, minute(job.retry));
   if (!job.next) return '–';
   const there = inBothZones(job.next, job.zone);
-  return [h('time', null, Date.parse(job.next) <= Date.now() ? 'now' : minute(Date.parse(job.next))), there && h('small', {class: 'wide'}, ` ${there}`)];
+  return [h('time', null, Date.parse(job.next) <= Date.now() ? 'now' : minute(Date.parse(job.next))), there && h('small', null, ` ${there}`)];
 };
 
 /** @type {Page} */
@@ -41,11 +41,11 @@ export const jobList = {
     text: (job) => [job.name, job.description, job.owner, job.words, job.schedule, stateOf(job)[0], lastResult(job)[0], ...job.parents ?? []].join(' '),
     columns: [
       {title: 'Job', cell: (job) => link(to('jobs', job.name), job.name), by: (job) => job.name},
-      {title: 'Schedule', wide: true, cell: whenOf, by: (job) => job.words || job.schedule || `after ${job.parents}`},
+      {title: 'Schedule', cell: whenOf, by: (job) => job.words || job.schedule || `after ${job.parents}`},
       {title: 'Next run', cell: nextOf, by: (job) => job.next ? Date.parse(job.next) : Infinity},
-      {title: 'Last run', cell: (job) => [badge(...lastResult(job)), job.last && h('span', {class: 'wide'}, ' ', ago(job.last.ended / 1000))], by: (job) => job.last?.ended ?? 0},
+      {title: 'Last run', cell: (job) => [badge(...lastResult(job)), job.last && h('span', null, ' ', ago(job.last.ended / 1000))], by: (job) => job.last?.ended ?? 0},
       {title: 'State', cell: jobState, by: (job) => stateOf(job)[0]},
-      {title: 'Change', wide: true, cell: (job) => mayIn('deployer', job.group ?? '/') && button('Run…', () => runNow(job.name))},
+      {title: 'Change', cell: (job) => mayIn('deployer', job.group ?? '/') && button('Run…', () => runNow(job.name))},
     ],
   })],
 };
@@ -72,9 +72,9 @@ function history(runs, framework, changed) {
       {title: 'Result', cell: (run) => Number(run.ended) ? badge(...result(run.state)) : stateBadge(run.state), by: (run) => run.state},
       {title: 'Duration', number: true, cell: (run) => took(run) < 10 ? `${number(took(run), 1)} s` : duration(took(run)), by: took},
       {title: 'Output', cell: (run) => outputLinks(framework, run.agentId, run.taskId)},
-      {title: 'Attempt', wide: true, cell: (run) => (run.wish?.attempt ?? 0) + 1},
-      {title: 'Host', wide: true, cell: (run) => hostName(run.host)},
-      {title: 'Message', wide: true, cell: (run) => run.message},
+      {title: 'Attempt', cell: (run) => (run.wish?.attempt ?? 0) + 1},
+      {title: 'Host', cell: (run) => hostName(run.host)},
+      {title: 'Message', cell: (run) => run.message},
     ],
   });
 }

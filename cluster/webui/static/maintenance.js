@@ -103,8 +103,8 @@ export const maintenance = {
       {title: 'Host', cell: ({id}) => nameOf(id), by: ({id}) => nameOf(id)},
       {title: 'State', cell: ({state}) => badge(state, state === 'down' ? 'over' : 'warn'), by: ({state}) => state},
       {title: 'Start', cell: ({start}) => time(start), by: ({start}) => start},
-      {title: 'Duration', wide: true, cell: ({seconds}) => seconds === undefined ? 'open-ended' : duration(seconds), by: ({seconds}) => seconds},
-      {title: 'Framework responses', wide: true, cell: ({answers}) => answers.map(({status}) => status.toLowerCase()).join(', ') || '–'},
+      {title: 'Duration', cell: ({seconds}) => seconds === undefined ? 'open-ended' : duration(seconds), by: ({seconds}) => seconds},
+      {title: 'Framework responses', cell: ({answers}) => answers.map(({status}) => status.toLowerCase()).join(', ') || '–'},
       {title: 'Change', cell: (row) => h('span', {class: 'actions'}, row.state === 'down' ? may('STOP_MAINTENANCE') && button('End maintenance…', () => end(row)) :
         [may('START_MAINTENANCE') && button('Start maintenance…', () => begin(row), true), may('UPDATE_MAINTENANCE_SCHEDULE') && button('Cancel…', () => cancel(row))])},
     ],

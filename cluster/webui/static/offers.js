@@ -26,7 +26,7 @@ export const offerList = {
       {title: 'Role', cell: (offer) => offer.allocation_info?.role ?? '*', by: (offer) => offer.allocation_info?.role},
       {title: 'Agent', cell: (offer) => agentLink(offer.agent_id.value), by: (offer) => offer.hostname},
       ...resourceColumns((/** @type {any} */ offer) => amounts(offer.resources)),
-      {title: 'ID', wide: true, cell: (offer) => h('code', null, offer.id.value)},
+      {title: 'ID', cell: (offer) => h('code', null, offer.id.value)},
     ],
   })],
 };

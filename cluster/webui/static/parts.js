@@ -104,11 +104,11 @@ export const bar = (used, offered = 0, failed = 0) => h('div', {class: 'bar', 'a
 
 /** Returns one column per resource. @template R @param {(row: R) => Amounts} of @returns {import('./table.js').Column<R>[]} */
 export const resourceColumns = (of) => measured.map(({name, title, format}) => ({
-  title, number: true, wide: name === 'gpus' || name === 'disk', cell: (row) => format(of(row)[name]), by: (row) => of(row)[name],
+  title, number: true, cell: (row) => format(of(row)[name]), by: (row) => of(row)[name],
 }));
 
 /** Returns columns with "used / total". @template R @param {(row: R) => Amounts} used @param {(row: R) => Amounts} total @returns {import('./table.js').Column<R>[]} */
 export const shareColumns = (used, total) => measured.filter(({name}) => name !== 'gpus').map(({name, title, format}) => ({
-  title, number: true, wide: name === 'disk', by: (row) => used(row)[name] / (total(row)[name] || 1),
+  title, number: true, by: (row) => used(row)[name] / (total(row)[name] || 1),
   cell: (row) => h('span', {class: 'share'}, `${format(used(row)[name])} / ${format(total(row)[name])}`, bar(used(row)[name] / (total(row)[name] || 1))),
 }));

@@ -8,7 +8,7 @@ import {h} from './dom.js';
 import {ago, capital, seconds} from './format.js';
 import {appPath} from './marathonstate.js';
 import {badge, button, link} from './parts.js';
-import {escaped, ifAbsent, read, send} from './request.js';
+import {escaped, ifAbsent, isDenial, read, send} from './request.js';
 import {mayIn} from './rights.js';
 import {servicesOf} from './services.js';
 import {table} from './table.js';
@@ -30,7 +30,8 @@ export const noProject = {revisions: [], modified: []};
 /** @param {string} group @returns {Promise<Project>} */
 export async function readProject(group) {
   const [project] = await Promise.all([
-    read(`/v2/revisions${escaped(group)}`).catch(ifAbsent(noProject)), // The original Marathon has none.
+    // The original Marathon has no revisions, and the users of a subgroup may not view them.
+    read(`/v2/revisions${escaped(group)}`).catch((error) => isDenial(error) ? noProject : ifAbsent(noProject)(error)),
     servicesOf('chronos').length > 0 && readJobs().catch(() => {}), // groupJobs shows the reason.
   ]);
   return project;
@@ -43,7 +44,7 @@ export function groupJobs(group, changed) {
     title: 'Jobs in the group', rows, changed, columns: [
       {title: 'Job', cell: ({name}) => link(`#/jobs/${encodeURIComponent(name)}`, name)},
       {title: 'State', cell: jobState},
-      {title: 'Schedule', wide: true, cell: ({words, schedule, parents}) => words ?? schedule ?? `after ${parents?.join(', ')}`},
+      {title: 'Schedule', cell: ({words, schedule, parents}) => words ?? schedule ?? `after ${parents?.join(', ')}`},
       {title: 'Last run', cell: (job) => badge(...lastResult(job))},
     ],
   });
@@ -110,14 +111,14 @@ export function revisionTable(group, {revisions, modified}, changed) {
   const current = revisions.find(({state}) => state === 'COMMITTED');
   const isRestorable = (/** @type {Revision} */ revision) => revision.state === 'COMMITTED' && (revision !== current || modified.length > 0);
   return revisions.length > 0 && table({
-    title: 'Revisions', rows: revisions, changed, stacked: true,
+    title: 'Revisions', rows: revisions, changed,
     above: !!current && modified.length > 0 && h('p', null, `Apps that have changed since revision ${current.number}: ${modified.join(', ')}`),
     columns: [
       {title: 'Revision', cell: ({number}) => String(number)},
       {title: 'Created', cell: ({startedAt}) => ago(seconds(startedAt))},
       {title: 'Result', cell: (revision) => revision === current ? badge('current', 'good') : [badge(...results[revision.state]),
         revision.rolledBack && ' rolled back automatically', revision.failure && h('small', {class: 'hits'}, h('bdi', null, revision.failure))]},
-      {title: 'Author', wide: true, cell: ({author}) => author},
+      {title: 'Author', cell: ({author}) => author},
       {title: 'Changes', cell: changesOf},
       {title: 'Action', cell: (revision) => isRestorable(revision) && mayIn('deployer', group) && button(`Roll back to ${revision.number}…`, () => rollBack(group, revision.number))},
     ],

@@ -43,9 +43,9 @@ export const runTable = (runs, framework, changed) => runs.length > 0 && table({
   title: 'Releases and one-off commands', rows: [...runs].reverse(), first: 5, changed, empty: '',
   columns: [
     {title: 'Command', cell: (run) => h('code', null, run.cmd || run.args?.join(' ') || 'that of the image')},
-    {title: 'Kind', wide: true, cell: (run) => run.deploymentId ? 'release' : 'one-off'},
+    {title: 'Kind', cell: (run) => run.deploymentId ? 'release' : 'one-off'},
     {title: 'State', cell: (run) => [badge(run.state, runKinds[run.state] ?? 'warn'), run.state !== 'succeeded' && ` ${run.message}`]},
-    {title: 'Created', wide: true, cell: (run) => ago(seconds(run.createdAt))},
+    {title: 'Created', cell: (run) => ago(seconds(run.createdAt))},
     {title: 'Output', cell: (run) => run.taskId && outputLinks(framework, run.agentId, run.taskId)},
   ],
 });

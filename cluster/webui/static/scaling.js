@@ -11,5 +11,5 @@ export const withoutComputed = ({instances, ...definition}) => isComputed(defini
 /** Returns a short form of these fields for lists. @param {any} app */
 export const scalingLabel = ({everyAgent, autoscale, priority}) => {
   const parts = [everyAgent && 'every agent', autoscale && `autoscale ${autoscale.min ?? 1}–${autoscale.max ?? 1}`, priority && `priority ${priority}`].filter(Boolean);
-  return parts.length > 0 && h('small', {class: 'hits wide'}, parts.join(', '));
+  return parts.length > 0 && h('small', {class: 'hits'}, parts.join(', '));
 };

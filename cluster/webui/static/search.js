@@ -89,11 +89,11 @@ export function search(text) {
         owners.length + tasks.length + agents.length + frameworks.length === 0 && h('p', {class: 'empty'}, 'No matches for a name, ID, host, state or role.'),
         frameworks.length > 0 && table({title: 'Frameworks', rows: frameworks, empty: '', changed, columns: [
           {title: 'Name', cell: ({framework_info: info}) => link(to('frameworks', info.id.value), info.name || info.id.value)},
-          {title: 'ID', wide: true, cell: ({framework_info: info}) => h('code', null, info.id.value)},
+          {title: 'ID', cell: ({framework_info: info}) => h('code', null, info.id.value)},
         ]}),
         agents.length > 0 && table({title: 'Hosts', rows: agents, empty: '', changed, columns: [
           {title: 'Host', cell: (agent) => link(to('agents', agent.id), `${agent.host}:${agent.port}`)}, {title: 'State', cell: agentState},
-          {title: 'ID', wide: true, cell: (agent) => h('code', null, agent.id)},
+          {title: 'ID', cell: (agent) => h('code', null, agent.id)},
         ]}),
         tasks.length > 0 && taskTable('Tasks', tasks, '', changed),
       ];

@@ -67,12 +67,12 @@ export const secretList = {
     heading('Secrets', undefined, mayAnywhere('deployer') && button('New secret…', () => set())),
     list?.problem && notice(`Tasks with secrets can’t start: ${list.problem}`),
     !list ? loading() : table({
-      title: 'Stored secrets', rows: list.secrets ?? [], changed, stacked: true, empty: 'No secrets.',
+      title: 'Stored secrets', rows: list.secrets ?? [], changed, empty: 'No secrets.',
       text: (secret) => [secret.name, ...(secret.users ?? []).map(({id}) => id)].join(' '),
       columns: [
         {title: 'Name', cell: ({name}) => name, by: ({name}) => name},
         {title: 'Changed', cell: (secret) => ago(secret.changed), by: (secret) => secret.changed},
-        {title: 'Author', wide: true, cell: ({author}) => author, by: ({author}) => author ?? ''},
+        {title: 'Author', cell: ({author}) => author, by: ({author}) => author ?? ''},
         {title: 'Used by', cell: ({users}) => users?.map((user, i) => [i > 0 && ', ', userLink(user)]) ?? '–'},
         {title: 'Change', cell: (secret) => mayChange(`/${secret.name}`) && [button('Set value…', () => set(secret)), ' ',
           secret.has_previous && button('Former value…', () => rollBack(secret))]},

@@ -131,7 +131,7 @@ export const snapshotButtons = (volume) => [
 export function snapshotTable(snapshots, volumes, changed) {
   const byID = new Map(volumes.map((volume) => [volume.id, volume]));
   return table({
-    title: 'Snapshots', rows: snapshots.toReversed(), first: 20, changed, stacked: true, empty: 'No snapshots yet.',
+    title: 'Snapshots', rows: snapshots.toReversed(), first: 20, changed, empty: 'No snapshots yet.',
     text: (one) => `${one.volume ?? 'masters’ state'} ${one.id} ${time(one.time)}`,
     columns: [
       {title: 'Of', cell: ({volume, path}) => path ? breakable(volume ?? '') : volume ? [volumeLink(volume), !byID.has(volume) && h('small', null, ' deleted')] : 'masters’ state', by: ({volume}) => volume},

@@ -16,8 +16,8 @@ const asked = new Map();
 
 /**
  * @template R
- * @typedef {{title: string, cell: (row: R) => any, by?: (row: R) => string|number|undefined, number?: boolean, wide?: boolean}} Column
- * by: the sort key; wide: hidden on narrow screens
+ * @typedef {{title: string, cell: (row: R) => any, by?: (row: R) => string|number|undefined, number?: boolean}} Column
+ * by: the sort key
  */
 
 /** @param {string|number|undefined} a @param {string|number|undefined} b */
@@ -33,10 +33,10 @@ const hasContent = (cell) => Array.isArray(cell) ? cell.some(hasContent) : cell 
  * Returns a table with a heading. Columns without content are left out, such as that of buttons for a user who may only read.
  * @template R
  * @param {{title: string, columns: Column<R>[], rows: R[], text?: (row: R) => string, empty?: any, changed: () => void, actions?: any,
- *   first?: number, section?: (row: R) => string, sectionTitle?: (section: string) => any, above?: any, stacked?: boolean}} options
+ *   first?: number, section?: (row: R) => string, sectionTitle?: (section: string) => any, above?: any}} options
  * text: the text to which the filter applies; empty: is shown if there are no rows, and without it they are still being loaded;
  * first: the initial number of rows; section: returns the same text for consecutive rows that have a title, unless the user sorts
- * them; above: is shown before the rows; stacked: on narrow screens, each row is a paragraph
+ * them; above: is shown before the rows
  */
 export function table({title, columns: allColumns, rows, text, empty, changed, actions, first: atFirst = rowsAtFirst, section, sectionTitle, above}) {
   const awaited = rows.length === 0 && empty === undefined;

@@ -44,13 +44,13 @@ export const taskTable = (title, rows, empty, changed, over) => table({
   columns: [
     {title: 'Task', cell: taskLink, by: nameOf},
     {title: 'State', cell: (task) => h('span', {class: 'states'}, stateBadge(task.state), !isOver(task.state) && task.healthy === false && health(task)), by: (task) => stateName(task.state)},
-    {title: 'Framework', wide: true, cell: (task) => frameworkLink(task.framework), by: (task) => cluster.frameworks.get(task.framework)?.framework_info.name},
-    {title: 'Host', wide: true, cell: (task) => agentLink(task.agent), by: (task) => hostOf(task.agent)},
-    ...over ? [{title: 'Message', wide: true, cell: (/** @type {Task} */ task) => task.message, by: (/** @type {Task} */ task) => task.message}] :
+    {title: 'Framework', cell: (task) => frameworkLink(task.framework), by: (task) => cluster.frameworks.get(task.framework)?.framework_info.name},
+    {title: 'Host', cell: (task) => agentLink(task.agent), by: (task) => hostOf(task.agent)},
+    ...over ? [{title: 'Message', cell: (/** @type {Task} */ task) => task.message, by: (/** @type {Task} */ task) => task.message}] :
       resourceColumns((/** @type {Task} */ task) => task).filter(({title}) => title !== 'GPUs' && title !== 'Disk'),
-    {title: over ? 'Finished' : 'Updated', wide: true, cell: (task) => ago(task.time), by: (task) => task.time},
+    {title: over ? 'Finished' : 'Updated', cell: (task) => ago(task.time), by: (task) => task.time},
     {title: 'Output', cell: (task) => h('span', {class: 'whole'}, ['stdout', 'stderr'].map((name) => [
-      h('a', {href: `${sandbox(task)}?file=${name}`, class: name === 'stderr' && 'wide', 'aria-label': `${name} of ${task.name}`}, name), ' ']))},
+      h('a', {href: `${sandbox(task)}?file=${name}`, 'aria-label': `${name} of ${task.name}`}, name), ' ']))},
   ],
 });
 
@@ -77,9 +77,9 @@ function failures(tasks, changed) {
       {title: 'Name', cell: ({last}) => ownerLink(last) ?? taskLink(last), by: ({last}) => last.name},
       {title: 'Failures', number: true, cell: ({count}) => number(count), by: ({count}) => count},
       {title: 'Last', cell: ({last}) => ago(last.time), by: ({last}) => last.time},
-      {title: 'Message', wide: true, cell: ({last}) => last.message, by: ({last}) => last.message},
-      {title: 'Framework', wide: true, cell: ({last}) => frameworkLink(last.framework), by: ({last}) => last.framework},
-      {title: 'Output', wide: true, cell: ({last}) => h('span', {class: 'whole'}, h('a', {href: `${sandbox(last)}?file=stderr`, 'aria-label': `stderr of ${last.name}`}, 'stderr'), ' ',
+      {title: 'Message', cell: ({last}) => last.message, by: ({last}) => last.message},
+      {title: 'Framework', cell: ({last}) => frameworkLink(last.framework), by: ({last}) => last.framework},
+      {title: 'Output', cell: ({last}) => h('span', {class: 'whole'}, h('a', {href: `${sandbox(last)}?file=stderr`, 'aria-label': `stderr of ${last.name}`}, 'stderr'), ' ',
         h('a', {href: logsOf(last.framework, last.name), 'aria-label': `All logs of ${last.name}`}, 'all logs'))},
     ],
   });
@@ -153,7 +153,7 @@ export function oneTask(framework, id) {
           columns: [
             {title: 'Time', cell: (status) => time(status.timestamp)}, {title: 'State', cell: (status) => stateBadge(status.state)},
             {title: 'Message', cell: (status) => status.timestamp === task.time ? task.message : ''}, // This is only known for the last status.
-            {title: 'Health', wide: true, cell: (status) => health(status)},
+            {title: 'Health', cell: (status) => health(status)},
           ],
         }),
       ];

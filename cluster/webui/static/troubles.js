@@ -79,13 +79,13 @@ function row(trouble, isConsequence, brief) {
       affected.length > (brief ? 1 : 0) && h('small', {class: 'hits'}, 'affects ',
         affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, observer)]),
         affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
-    h('td', {class: 'wide'}, ago(since)),
+    h('td', null, ago(since)),
     h('td', null, nextStep(trouble)));
 }
 
 /** Returns the table of these problems. @param {Trouble[]} rows @param {boolean} [brief] consequences are only counted, and a single affected object is left out */
 export const troubleTable = (rows, brief) => h('div', {class: 'scroll', 'aria-label': 'Problems'}, h('table', {class: 'problems'},
-  h('thead', null, h('tr', null, h('th', null, 'Severity'), h('th', null, 'Problem'), h('th', {class: 'wide'}, 'Since'), h('th', null, 'Next step'))),
+  h('thead', null, h('tr', null, h('th', null, 'Severity'), h('th', null, 'Problem'), h('th', null, 'Since'), h('th', null, 'Next step'))),
   h('tbody', null, rows.flatMap((one) => brief ? row(one, false, true) : [row(one, false), ...(one.consequences ?? []).map((other) => row(other, true))]))));
 
 /** Returns a section with the chosen problems, if there are any. @param {(trouble: Trouble) => boolean} chosen */

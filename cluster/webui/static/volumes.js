@@ -40,7 +40,7 @@ export const volumeSummary = (volume) => h('div', null, volumeLink(volume.name),
 
 /** @param {string} title @param {Volume[]} rows @param {() => void} changed */
 export const volumeTable = (title, rows, changed) => table({
-  title, rows, changed, stacked: true, text: ({id, host, state, apps}) => `${id} ${host} ${hostName(host)} ${state} ${apps.join(' ')}`,
+  title, rows, changed, text: ({id, host, state, apps}) => `${id} ${host} ${hostName(host)} ${state} ${apps.join(' ')}`,
   empty: 'No named volumes. An app gets one with “volumes” in its Compose file, or with “troupe app run --volume”.',
   columns: [
     {title: 'Volume', cell: ({id, name}) => volumeLink(name, id), by: ({id}) => id},
@@ -49,7 +49,7 @@ export const volumeTable = (title, rows, changed) => table({
     {title: 'Used', number: true, cell: ({used}) => used !== undefined && bytes(used), by: ({used}) => used ?? -1},
     {title: 'Size', number: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
     {title: 'Apps', cell: ({apps, member}) => apps.length ? [apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]), member !== undefined && `, member ${member}`] : '–'},
-    {title: 'Created', wide: true, cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
+    {title: 'Created', cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
     {title: 'Last snapshot', cell: ({setUp, last}) => setUp && ago(last), by: ({last}) => last ?? 0},
     {title: 'Change', cell: snapshotButtons},
   ],
