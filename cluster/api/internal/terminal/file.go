@@ -15,8 +15,13 @@ func (s *Server) ServeFile(w http.ResponseWriter, r *http.Request) {
 	if !web.Allow(w, r, http.MethodGet) {
 		return
 	}
+	file := web.Query(r).Get("path")
+	if file == "" || web.Query(r).Get("task_id") == "" {
+		web.BadRequest("Expecting 'task_id' and 'path' in the query").Send(w)
+		return
+	}
 	if opened := s.findTarget(w, r); opened != nil {
-		id, file := opened.container.GetValue(), web.Query(r).Get("path")
+		id := opened.container.GetValue()
 		for parent := opened.container.Parent; parent != nil; parent = parent.Parent {
 			id = parent.GetValue() + "." + id
 		}
