@@ -79,7 +79,8 @@ func (a *app) rejectIncomplete() {
 
 // withLatest adds versionsSinceUpdate to a list of versions, and removes those that the app no longer has.
 func (a *app) withLatest(versions []string) []string {
-	return sortedSet(slices.DeleteFunc(slices.Concat(versions, a.versionsSinceUpdate()), func(version string) bool { return a.at(version) == nil }))
+	isDropped := func(version string) bool { return a.at(version) == nil }
+	return sortedSet(slices.DeleteFunc(slices.Concat(versions, a.versionsSinceUpdate()), isDropped))
 }
 
 // noteSecretRestart remembers for which secrets a deployment restarts its apps.

@@ -10,8 +10,8 @@
 //   - A slot keeps its version until the rollout advances it, also while it has no instance.
 //   - If the new instance starts first, the slot advances when that instance is ready. Otherwise, it advances when the old one stops. It
 //     never returns by itself, because the target may have changed its files.
-//   - A failed rollout advances no slot, and added slots get the stable version. It continues when one more instance of the target is ready,
-//     or when the target works on all the hosts that are left.
+//   - A failed rollout advances no slot, and added slots get the stable version. It continues when one more instance of the target is
+//     ready, or when the target works on all the hosts that are left.
 //   - A slot is broken if it has had no ready instance since the rollout began. It doesn't wait for its turn, because the update may be
 //     its repair.
 //   - A smaller size drops the counted slots without a ready instance first, and advances none; see Begun.
