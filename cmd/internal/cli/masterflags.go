@@ -141,7 +141,7 @@ func (p MasterFlags) inHostCluster() (origin string, err error) {
 		return "from " + p.hostCluster, cmp.Or(err, p.apply(values))
 	}
 	*p.Value = masterDefault
-	return "default; set --master to use another", nil
+	return "default; set --master to use another, or create a cluster with `troupe host add`", nil
 }
 
 // Configured reports whether Find has found a cluster, or only used the default address.

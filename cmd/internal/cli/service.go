@@ -190,7 +190,11 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 		if watch.timedOut() {
 			err = fmt.Errorf("%s: %w", s.Name(), errSilence)
 		}
-		return nil, connectionError{fmt.Errorf("%w; set --%s to the address of %s", err, s.Flag, s.kind()), !isDial || dial.Op != "dial"}
+		advice := fmt.Sprintf("set --%s to the address of %s", s.Flag, s.kind())
+		if s.Address == "" && s.Cluster != nil {
+			advice = "no cluster is selected: run `troupe host add`, or " + advice
+		}
+		return nil, connectionError{fmt.Errorf("%w; %s", err, advice), !isDial || dial.Op != "dial"}
 	}
 	watch.body = response.Body
 	defer response.Body.Close()

@@ -33,6 +33,19 @@ func TestResponseOfOtherService(t *testing.T) {
 	}
 }
 
+// A new user has no cluster yet, and doesn't know what Marathon is.
+func TestServiceWithoutCluster(t *testing.T) {
+	server := httptest.NewServer(nil)
+	server.Close()
+	for address, advisesHostAdd := range map[string]bool{"": true, server.URL: false} {
+		service := Service{Flag: "marathon", Address: address, Default: server.URL, Cluster: &Cluster{places: map[string]place{"marathon": {}}}}
+		_, err := service.Send(t.Context(), http.MethodGet, "/v2/apps", nil)
+		if err == nil || strings.Contains(err.Error(), "`troupe host add`") != advisesHostAdd {
+			t.Errorf("with the address %q: %v", address, err)
+		}
+	}
+}
+
 // Commands that run for long, such as `troupe app update`, wait until the next leading master knows the service.
 func TestServiceAfterFailover(t *testing.T) {
 	start := func(unknown int) (*httptest.Server, Endpoint) {

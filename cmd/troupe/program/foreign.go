@@ -31,6 +31,9 @@ var foreignCommands = []struct {
 	{[]string{"client"}, []string{"agent"}},
 	{[]string{"diff"}, []string{"plan"}},
 	{[]string{"validate", "fmt"}, []string{"plan --offline"}},
+	{[]string{"upgrade"}, []string{"host upgrade"}},
+	{[]string{"user", "users"}, []string{"invite --client", "access grant", "revoke"}},
+	{[]string{"registry"}, []string{"secret set --registry", "image list"}},
 	{[]string{"port-forward", "proxy", "tunnel"}, []string{"forward"}},
 }
 

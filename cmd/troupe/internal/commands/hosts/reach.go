@@ -45,5 +45,5 @@ func (a *addition) reportReach(ctx context.Context) {
 		a.report("this computer reaches %s, so these ports may be open to the internet. They require TLS and credentials; a firewall can limit them", strings.Join(open, ", "))
 		return
 	}
-	a.report("this computer reaches none of the cluster's ports at a public address; the ports 80 and 443 serve your domains")
+	a.report("as intended, this computer reaches none of the cluster's ports at a public address; the ports 80 and 443 serve your domains")
 }
