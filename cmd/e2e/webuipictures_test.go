@@ -17,7 +17,7 @@ import (
 
 // TestWebUIPictures opens every page with realistic data, wide and narrow, light and dark: everything fits into the
 // window, each page has a heading, each control has a name, and axe finds nothing. With PICTURES=FOLDER, it saves
-// screenshots there, some of which are in docs/images.
+// screenshots there.
 func TestWebUIPictures(t *testing.T) {
 	hosttest.Slow(t, "webui")
 	t.Parallel()

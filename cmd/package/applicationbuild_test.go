@@ -80,7 +80,7 @@ func (a *application) manageImages() {
 	h.await(page, "troupe image list", "^shop/web +42,latest .* /shop/web$")
 	h.enter(page, "troupe image delete shop/web:42")
 	h.MustRun("troupe app delete shop/web")
-	if output := h.enter(page, "troupe image prune --keep=1 --dry_run"); !strings.Contains(output, "would delete prod/web@") {
+	if output := h.enter(page, "troupe image prune --keep=1 --dry-run"); !strings.Contains(output, "would delete prod/web@") {
 		a.t.Errorf("the prune doesn't name the version whose migration has failed: %s", output)
 	}
 }

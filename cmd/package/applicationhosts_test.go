@@ -48,7 +48,7 @@ var firstCommands = []string{
 	`echo "DB_PASSWORD=$(openssl rand -hex 16)" >> .env`,
 	"troupe apply compose.yaml",
 	"troupe alert add team --slack=https://chat.example.com/hooks/TOKEN",
-	"troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=$HOME/s3.env --kit=$HOME/recovery.kit",
+	"troupe snapshot setup --to=s3:https://s3.example.com/shop --env-file=$HOME/s3.env --kit=$HOME/recovery.kit",
 	"troupe trouble",
 }
 

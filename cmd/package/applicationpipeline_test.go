@@ -53,7 +53,7 @@ func (a *application) deployFromPipeline(l laptop) {
 		h.enter("ci", "sudo useradd --create-home ci")
 		h.enter("ci", `sed 's/^/restrict,command="troupe relay" /' ci.pub | sudo install -D --mode=644 /dev/stdin /home/ci/.ssh/authorized_keys`)
 	}
-	l.must(shown(a.t, "ci", "troupe invite --client=ci --deployer=/shop --ssh_user=ci") + " > login")
+	l.must(shown(a.t, "ci", "troupe invite --client=ci --deployer=/shop --ssh-user=ci") + " > login")
 }
 
 // createKey gives a user an SSH key that no server knows, and returns its public part.

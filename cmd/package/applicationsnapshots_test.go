@@ -61,8 +61,8 @@ func (a *application) scheduleSnapshots() string {
 	for _, h := range a.hosts {
 		h.installRestic()
 	}
-	setup := "sudo " + shown(a.t, "backups", "troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit")
-	h.MustRun(asUser(strings.Replace(setup, "s3:https://s3.example.com/shop --env_file=s3.env", repository+" --schedule='* * * * *'", 1)))
+	setup := "sudo " + shown(a.t, "backups", "troupe snapshot setup --to=s3:https://s3.example.com/shop --env-file=s3.env --kit=recovery.kit")
+	h.MustRun(asUser(strings.Replace(setup, "s3:https://s3.example.com/shop --env-file=s3.env", repository+" --schedule='* * * * *'", 1)))
 	pause(100 * time.Second) // Nothing is scheduled in the first two minutes.
 	h.Await("test $(troupe snapshot list prod/data | grep -c automatic) -ge 2")
 	a.awaitHealth(h)

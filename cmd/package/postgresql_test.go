@@ -295,7 +295,7 @@ func (d *database) restoreSet() {
 		d.t.Fatal(err)
 	}
 	d.t.Log(d.hosts[0].enter(databaseProcedures, "troupe snapshot list shop/db-0"))
-	d.t.Log(d.hosts[0].enter(databaseProcedures, "troupe volume restore shop/db-0 --snapshot=latest --whole_set"))
+	d.t.Log(d.hosts[0].enter(databaseProcedures, "troupe volume restore shop/db-0 --snapshot=latest --whole-set"))
 	d.ledger.forget(d.saved)
 	if found := d.query("SELECT count(*) FROM pg_tables WHERE tablename = 'later'"); found != "0\n" {
 		d.t.Errorf("the database still has the table that was created after the snapshot: %s", found)

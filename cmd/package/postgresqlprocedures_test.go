@@ -49,7 +49,7 @@ func TestPostgreSQLFromOneCopy(t *testing.T) {
 		"troupe volume backup shop/data single.tar",
 		"troupe app delete shop/db",
 		"troupe apply compose.yaml --accept=leave-data:/shop/data",
-		"troupe volume restore shop/db-0 single.tar --whole_set",
+		"troupe volume restore shop/db-0 single.tar --whole-set",
 	} {
 		t.Log(h.do("cd shop && export PATRONI_IMAGE=patroni && " + shown(t, databaseProcedures, command)))
 	}
@@ -70,8 +70,8 @@ func TestPostgreSQLFromOneCopy(t *testing.T) {
 	for _, command := range []string{
 		"troupe volume backup shop/db-0 db.tar",
 		"troupe volume backup shop/etcd-0 etcd.tar",
-		"troupe volume restore shop/etcd-0 etcd.tar --whole_set",
-		"troupe volume restore shop/db-0 db.tar --whole_set",
+		"troupe volume restore shop/etcd-0 etcd.tar --whole-set",
+		"troupe volume restore shop/db-0 db.tar --whole-set",
 	} {
 		t.Log(h.do(survivors.Replace(shown(t, databaseProcedures, command))))
 	}

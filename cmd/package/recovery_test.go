@@ -58,8 +58,8 @@ func TestRecoveryProcedures(t *testing.T) {
 	for _, h := range s.hosts {
 		h.enter(page, stop)
 	}
-	first.enter(page, "sudo troupe masters recover --work_dir=/var/lib/mesos --dry_run")
-	first.enter(page, "sudo troupe masters recover --work_dir=/var/lib/mesos")
+	first.enter(page, "sudo troupe masters recover --work-dir=/var/lib/mesos --dry-run")
+	first.enter(page, "sudo troupe masters recover --work-dir=/var/lib/mesos")
 	first.enter(page, start)
 	for _, h := range s.hosts[1:] {
 		h.enter(page, moveAside)

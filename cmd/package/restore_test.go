@@ -50,7 +50,7 @@ END`)
 
 	first.MustRun(shown(t, installation, "systemctl enable --now troupe-master troupe-agent troupe-marathon"))
 	second.MustRun(first.MustRun(shown(t, installation, "troupe invite --master")))
-	first.MustRun(shown(t, installation, "troupe restore cluster.backup --data_key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
+	first.MustRun(shown(t, installation, "troupe restore cluster.backup --data-key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
 	join := strings.TrimSpace(first.MustRun("troupe invite"))
 	agent.MustRun(join + " 2>&1 | grep 'add --again'")
 	agent.MustRun(join + " --again")

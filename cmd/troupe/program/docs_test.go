@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // Every command must be described in the documentation.
@@ -40,6 +41,32 @@ func TestCommandsAreDocumented(t *testing.T) {
 	for _, command := range newRootCommand(nil).Commands() {
 		if name := command.Name(); name != "version" && name != "man" {
 			check(command)
+		}
+	}
+}
+
+// Both spellings work, but a reader searches the help for that of the page.
+func TestDocsSpellFlagsLikeTheHelp(t *testing.T) {
+	root, dashed := newRootCommand(nil), map[string]bool{}
+	eachFlag(func(_ *cobra.Command, flag *pflag.Flag) { dashed[strings.ReplaceAll(flag.Name, "-", "_")] = true })
+	for _, name := range services {
+		daemon, _, _ := root.Find([]string{name})
+		daemon.Flags().VisitAll(func(flag *pflag.Flag) { delete(dashed, flag.Name) })
+	}
+	pages, err := filepath.Glob("../../../docs/*/*.md")
+	if err != nil || len(pages) == 0 || !dashed["dry_run"] {
+		t.Fatal("no docs or no flags", err)
+	}
+	underscored := regexp.MustCompile(`--([a-z]+_\w+)`)
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, found := range underscored.FindAllStringSubmatch(string(text), -1) {
+			if dashed[found[1]] {
+				t.Errorf("%s: write %s with dashes", filepath.Base(page), found[0])
+			}
 		}
 	}
 }
