@@ -624,7 +624,7 @@ func TestChangesReportDomains(t *testing.T) {
 	if got := e.troupe("apply", "--timeout=2s", e.path("deaf.json")); got.status == 0 {
 		t.Errorf("an app that doesn't listen was deployed: %v", got)
 	}
-	e.await("the port of its domain refuses connections at .*\n.*`expose`", "why", "/shop/deaf")
+	e.await("its port for the load balancer refuses connections at .*\n.*`expose`", "why", "/shop/deaf")
 	write(t, e.path("deaf.json"), fmt.Sprintf(deaf, strings.TrimPrefix(webApp(t, "one")[0], "--command=")))
 	got := e.troupe("apply", "--force", e.path("deaf.json"))
 	for _, want := range []string{"app /shop/deaf: http://deaf.localhost", "the secret shop/users is missing"} {

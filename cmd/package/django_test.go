@@ -41,7 +41,7 @@ func TestDjango(t *testing.T) {
 	expectVersion("1")
 	first.MustRun("VERSION=2 CHECK=MESOS_HTTP troupe apply compose.yaml")
 	expectVersion("2")
-	failUpdate("VERSION=3 PORT=8001 CHECK=TCP", "the port of its domain refuses connections at .*:8001")
+	failUpdate("VERSION=3 PORT=8001 CHECK=TCP", "its port for the load balancer refuses connections at .*:8001")
 	failUpdate("VERSION=bad", "500 Internal Server Error")
 	for _, h := range s.hosts {
 		h.ShutDown()

@@ -293,7 +293,7 @@ func (a *app) explainUnready(one *trouble.Trouble) *trouble.Trouble {
 	}
 	failure := whyNotReady(a)
 	if address := a.closedPort(); failure == "" && address != "" {
-		one.Text += ", because the port of its domain refuses connections at " + address
+		one.Text += ", because its port for the load balancer refuses connections at " + address
 	}
 	return quoteCheck(one, failure)
 }

@@ -66,7 +66,7 @@ func (d *diagnosis) explainChecks(instances []*instance) {
 		}
 	}
 	if address := a.closedPort(); address != "" {
-		d.block("port_closed", "the port of its domain refuses connections at "+address).
+		d.block("port_closed", "its port for the load balancer refuses connections at "+address).
 			Advise("Check that the app listens on this port, on all addresses. In a Compose file, `expose` sets the port.").
 			Then("Show its output", reason.AppLogs, a.id())
 	}
