@@ -56,7 +56,7 @@ func TestWebUISecrets(t *testing.T) {
 	c.run(0, "", "app delete --force shop/web")
 }
 
-// The form of an app gives it a domain, a secret and a volume, and shows them again.
+// The form of an app gives it a domain, a secret and a volume, and shows them again. The app then stops with a message.
 func TestWebUIFormWithSecretAndVolume(t *testing.T) {
 	hosttest.Slow(t, "webui")
 	t.Parallel()
@@ -87,4 +87,10 @@ func TestWebUIFormWithSecretAndVolume(t *testing.T) {
 	if want := "shop.localhost,PASSWORD=shop/db,data:files:8MB,,"; shown != want {
 		t.Errorf("the form shows %q, want %q", shown, want)
 	}
+
+	b.key("Escape", 27)
+	b.press("Stop…")
+	b.fill("message", "Back at 9")
+	b.press("Stop")
+	c.await("why shop/web", `visitors get the message "Back at 9"`)
 }

@@ -33,8 +33,9 @@ export const scale = (app, warning) => ask({
 
 /** @param {App} app */
 export const suspend = (app) => ask({
-  title: `Stop ${app.id}?`, button: 'Stop', about: 'All instances are stopped. The app’s configuration is kept; use “Scale…” to start it again.', fields: force(app),
-  act: (values) => operate(values, {kind: 'stop', apps: [app.id]}),
+  title: `Stop ${app.id}?`, button: 'Stop', about: 'All instances are stopped. The app’s configuration is kept; use “Scale…” to start it again.',
+  fields: [Boolean(app.labels?.TROUPE_DOMAIN) && field('message', 'Message for visitors', {hint: 'Optional. Shown with status 503 until the app runs again.'}), force(app)],
+  act: (values) => operate(values, {kind: 'stop', apps: [app.id], message: typed(values, 'message') || undefined}),
 });
 
 /** @param {App} app @param {string} warning */
