@@ -97,6 +97,22 @@ func TestSleepAndMaintenance(t *testing.T) {
 		})
 	}
 	e.awaitSleep(1)
+
+	// A stopped app isn't woken by a request or by an update.
+	e.must("app", "stop", "web0")
+	e.must("app", "update", "web0", "--mem=24")
+	e.await(`/web0 +0/0 [^\n]*suspended`, "app", "list")
+	eventually(t, "the balancer doesn't hold requests", func() error {
+		if got := e.visitAt(entryHosts[0], "web0.localhost"); got != "503 the app has no ready instance\n" {
+			return fmt.Errorf("got %s", got)
+		}
+		return nil
+	})
+	e.must("app", "start", "web0")
+	e.awaitSleep(1)
+	if got := e.visitAt(entryHosts[0], "web0.localhost"); !strings.HasPrefix(got, "200 web0") {
+		t.Errorf("after the start, a request got %s", got)
+	}
 }
 
 // Fifty sleeping apps on one host use no task, and each of them responds.

@@ -239,7 +239,7 @@ func (m *Marathon) check(p *refusal.Problems, changes []definition.Change, group
 		}
 		p.At = c.At
 		definition.CheckRequestedInstances(p, c)
-		definition.KeepComputedNumbers(c)
+		m.keepComputedNumbers(c)
 		definition.ValidateRequest(p, c.Asked)
 		m.settings.Validate(p, c.After)
 		m.checkRole(p, c, groups, force)

@@ -74,7 +74,7 @@ func (m *Marathon) refuseOperation(s *framework.Session, acceptance *consequence
 			if c, refused := m.change(proto.CloneOf(t.Change)); refused == nil {
 				definition.AdjustMembers(c)
 				definition.AdjustAnonymousVolumes(c.After)
-				definition.KeepComputedNumbers(c)
+				m.keepComputedNumbers(c)
 				c.ByOperation = true
 				seen[t.Id], changes = true, append(changes, c)
 			}

@@ -99,9 +99,9 @@ func (m *Marathon) locked(changes []definition.Change) *pb.Refused {
 // deploy applies the changes of a group and starts a deployment for them. Other deployments of the changed apps are
 // canceled.
 func (m *Marathon) deploy(s *framework.Session, changes []definition.Change, group string, minRunning *durationpb.Duration) *pb.Deployment {
-	definition.KeepComputedNumbers(changes...)
+	m.keepComputedNumbers(changes...)
 	m.wakeForUpdates(s, changes)
-	m.keepStopMessages(changes)
+	m.keepStops(changes)
 	minimums := map[string]*durationpb.Duration{}
 	for _, c := range changes {
 		if minimum := m.minRunningTime(c, minRunning); minimum > 0 && !c.Unchanged() {

@@ -33,7 +33,10 @@ func (m *Marathon) addState(s *framework.Session, a *app, status *pb.AppStatus, 
 		return
 	}
 	isUnstable := a.hasFailedWithin(s, uncertainTime) && (ready(a) < a.wanted() || a.queue.streak >= operation.Tolerated)
-	if status.State = appstate.Of(status, isUnstable); !msg.WithDiagnosis {
+	if status.State = appstate.Of(status, isUnstable); status.State == appstate.Sleeping && !m.isAsleep(status.App) {
+		status.State = appstate.Suspended
+	}
+	if !msg.WithDiagnosis {
 		return
 	}
 	d := &diagnosis{Marathon: m, s: s, a: a, id: a.id(), status: status}
@@ -118,9 +121,9 @@ func (d *diagnosis) hasEndedWell() bool {
 func (d *diagnosis) explainEnd() {
 	def, status := d.status.App, d.status
 	switch wanted := def.GetInstances(); {
-	case def.IsAsleep():
+	case d.isAsleep(def):
 		d.note(appstate.Sleeping, "it is sleeping; the next request for one of its domains starts it")
-	case wanted == 0 && def.IsComputed():
+	case wanted == 0 && def.IsComputed() && !def.CanSleep():
 	case wanted == 0 && d.ingress.StopMessage(d.id) != "":
 		d.note("suspended", fmt.Sprintf("it is stopped, and visitors get the message %q", d.ingress.StopMessage(d.id))).
 			Then("Start it", reason.Start, d.id)

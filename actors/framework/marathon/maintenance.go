@@ -2,24 +2,34 @@ package marathon
 
 import "github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 
-// The message of a stop is not part of a definition, so a file that is applied neither removes nor repeats it. Balancers show it while
-// the app has no ready instance, which includes the time of the next start.
+// The stop of an app with a domain is stored next to its definition, so a file that is applied neither removes nor repeats it. The entry
+// distinguishes a stopped app from a sleeping one. Balancers show its message while the app has no ready instance, which includes the time
+// of the next start.
 
-func (m *Marathon) keepStopMessages(changes []definition.Change) {
+func (m *Marathon) keepStops(changes []definition.Change) {
 	for _, c := range changes {
 		if c.Asked != nil && c.Asked.StopMessage != nil {
-			m.ingress.SetStopMessage(&m.journal, c.ID, c.Asked.GetStopMessage())
+			m.ingress.KeepStop(&m.journal, c.ID, c.Asked.GetStopMessage())
+			m.markDirty(c.ID)
 		}
 	}
 }
 
-// endMaintenance removes the message of an app that has returned, or that is deleted.
+// endMaintenance removes the stop of an app that has returned, or that is deleted.
 func (m *Marathon) endMaintenance(id string) {
-	if m.ingress.StopMessage(id) == "" {
+	if !m.ingress.HasStop(id) {
 		return
 	}
 	a := m.apps.Get(id)
-	if def := a.definition(); def == nil || def.IsComputed() || def.GetInstances() > 0 && ready(a) > 0 {
-		m.ingress.SetStopMessage(&m.journal, id, "")
+	def := a.definition()
+	if cannotStop := def.IsComputed() && !def.CanSleep(); def == nil || cannotStop || def.GetInstances() > 0 && ready(a) > 0 {
+		m.ingress.ForgetStop(&m.journal, id)
+	}
+}
+
+// keepComputedNumbers calls definition.KeepComputedNumber for each change.
+func (m *Marathon) keepComputedNumbers(changes ...definition.Change) {
+	for _, c := range changes {
+		definition.KeepComputedNumber(c, m.ingress.IsStopped(c.Before))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -427,6 +428,9 @@ func (v appsView) App(id string) *pb.AppStatus {
 	}
 	status := v.m.status(a, !definition.IsPod(a.definition()))
 	status.Rollout = v.m.rollout(v.s, a)
+	if v.m.ingress.IsStopped(status.App) {
+		status.State = appstate.Suspended
+	}
 	for n, task := range status.Tasks { // An agent that is down never reports TASK_KILLING.
 		if a.instances[n].record.GetKilling() && task.GetState() == "TASK_RUNNING" {
 			task.State = new("TASK_KILLING")

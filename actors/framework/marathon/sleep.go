@@ -46,10 +46,13 @@ func (a *app) followSleep() {
 	}
 }
 
+// isAsleep is like App.IsAsleep, but false for an app that is stopped.
+func (m *Marathon) isAsleep(def *pb.App) bool { return def.IsAsleep() && !m.ingress.IsStopped(def) }
+
 // followRequests wakes and stops apps according to the latest report of a balancer.
 func (m *Marathon) followRequests(s *framework.Session, report *pb.FetchRoutes) {
 	for _, id := range report.Waiting {
-		if a := m.apps.Get(id); a.definition().IsAsleep() {
+		if a := m.apps.Get(id); m.isAsleep(a.definition()) {
 			m.resize(s, a, 1, "a request has arrived")
 		}
 	}
@@ -144,7 +147,7 @@ func (m *Marathon) connectionsCounted(s *framework.Session, msg *pb.LoadMeasured
 // has its canaries, and if it fails, the former version keeps the slot.
 func (m *Marathon) wakeForUpdates(s *framework.Session, changes []definition.Change) {
 	for n, c := range changes {
-		if c.Before.IsAsleep() && kindOf(c) == restartApplication {
+		if m.isAsleep(c.Before) && kindOf(c) == restartApplication {
 			a := m.apps.Get(c.ID)
 			m.resize(s, a, 1, "it is updated")
 			changes[n].Before = a.definition()

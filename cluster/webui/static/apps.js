@@ -194,7 +194,7 @@ export function oneApp(id) {
         heading(['App ', id], badge(...stateOf(app)),
           framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), failingTask(app))}, 'Logs'),
           mayChange(id) && [!app.everyAgent && !(app.members && app.instances > 0) && button('Scale…', () => scale(app, unused)), button('Restart…', () => restart(app, unused)), button('Edit…', () => edit(app)),
-            app.instances > 0 && !isComputed(app) && button('Stop…', () => suspend(app)), button('Delete…', () => destroy(app), true)]),
+            (app.autoscale?.idleSeconds ? app.state !== 'suspended' : app.instances > 0 && !isComputed(app)) && button('Stop…', () => suspend(app)), button('Delete…', () => destroy(app), true)]),
         h('div', {class: 'lead'}, facts([
           [app.members ? 'Members' : 'Instances', countsOf(app)],
           ['Address', addressOf(app, domains, names?.names)],

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
 
 // This file plans the operations that stop, start and restart apps, and those with a single deployment.
@@ -110,6 +111,11 @@ func scaling(id string, instances int32) *pb.AppChange {
 	return &pb.AppChange{App: &pb.App{Id: &id, Instances: &instances}, Kind: pb.AppChange_UPDATE, Fields: []string{"id", "instances"}}
 }
 
+// isStopped reports whether an app has no instances until a client starts it. For an app that can sleep, only the state shows that.
+func isStopped(app *pb.AppStatus) bool {
+	return app.App.GetInstances() == 0 && (!app.App.IsComputed() || app.State == appstate.Suspended)
+}
+
 // planStop stops each app after the apps that depend on it. With force, it first aborts the deployments whose releases or canaries would
 // delay the stop.
 func (o *operation) planStop() *pb.Refused {
@@ -131,12 +137,12 @@ func (o *operation) planStop() *pb.Refused {
 		id := app.App.GetId()
 		t := &pb.Target{Id: id, Goal: pb.Target_STOPPED}
 		switch {
-		case app.App.IsComputed():
+		case app.App.IsComputed() && !app.App.CanSleep():
 			t.Goal = pb.Target_NONE
 			o.note(pb.Note_COMPUTED, id)
 		case isFinishedTool(app): // Scaling would make Marathon forget that it has run.
 			t.Goal = pb.Target_NONE
-		case app.App.GetInstances() > 0 || prepared != nil, o.Request.Message != "" && hasDomain(app): // An abort can restore its instances.
+		case !isStopped(app) || prepared != nil, o.Request.Message != "" && hasDomain(app): // An abort can restore its instances.
 			if t.Change, changed = scaling(id, 0), append(changed, id); hasDomain(app) {
 				t.Change.StopMessage = new(o.Request.Message)
 			}
@@ -234,19 +240,21 @@ func (o *operation) planStart() *pb.Refused {
 	return nil
 }
 
-// addStart adds a part that gives stopped apps their last numbers of instances. It returns the part's index, or nil if no app starts. If
-// the request names apps, the part also starts their stopped dependencies in the same group. An app that the request doesn't name stays
-// stopped if it never had instances, or has none in its Compose file.
+// addStart adds a part that gives stopped apps their last numbers of instances, and wakes sleeping ones. It returns the part's index, or
+// nil if no app starts. If the request names apps, the part also starts their stopped dependencies in the same group. An app that the
+// request doesn't name stays stopped if it never had instances, or has none in its Compose file.
 func (o *operation) addStart(apps []*pb.AppStatus) (added []int32, refused *pb.Refused) {
 	part, starts := &pb.Part{}, false
 	for _, app := range o.withDependencies(apps) {
 		def, id := app.App, app.App.GetId()
-		if def.GetInstances() > 0 || def.IsComputed() {
+		if !isStopped(app) && !def.IsAsleep() {
 			continue
 		}
 		isNamed, instances := o.Request.Group == "" && slices.Contains(apps, app), o.cluster.History(id).LastInstances()
 		hasNoReplicas := def.IsComposeService() && def.HasNoReplicas()
 		switch {
+		case def.CanSleep():
+			part.Targets, starts = append(part.Targets, &pb.Target{Id: id, Change: scaling(id, 1), Retry: true}), true
 		case instances > 0 && (isNamed || !hasNoReplicas):
 			part.Targets, starts = append(part.Targets, &pb.Target{Id: id, Change: scaling(id, instances), Retry: true}), true
 		case isNamed && def.RunsItself():
@@ -305,7 +313,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	var stopped []*pb.AppStatus
 	for _, app := range apps {
 		switch def := app.App; {
-		case def.GetInstances() > 0 || def.IsComputed():
+		case !isStopped(app):
 		case def.RunsItself() && o.Request.Group == "":
 			return refuseReleaseStep(def.GetId())
 		case def.IsComposeService():
@@ -324,7 +332,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	var ids []string // This includes release steps, which have no instances, but need the other apps.
 	for _, app := range apps {
 		id, pod := app.App.GetId(), app.App.Pod != nil
-		if ids = append(ids, id); app.App.GetInstances() > 0 || app.App.IsComputed() || o.Request.Group == "" && !slices.Contains(stopped, app) {
+		if ids = append(ids, id); !isStopped(app) || o.Request.Group == "" && !slices.Contains(stopped, app) {
 			change := &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_RESTART, Together: o.Request.Together}
 			previous = []int32{o.add(&pb.Part{Targets: []*pb.Target{{Id: id, Pod: pod, Change: change}}, After: previous})}
 		}

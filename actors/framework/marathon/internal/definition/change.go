@@ -126,28 +126,33 @@ func (c Change) requestedInstances() *int32 {
 	return nil
 }
 
-// KeepComputedNumbers gives new definitions the present computed numbers of their apps, unless a client has set others.
-func KeepComputedNumbers(changes ...Change) {
-	for _, c := range changes {
-		if !c.After.IsComputed() {
-			if c.endsSleep() {
-				SetInstances(c.After, 1)
-			}
-			continue
+// KeepComputedNumber gives a new definition the present computed number of its app, unless a client has set another. An app that can
+// sleep and is stopped stays so until it is scaled.
+func KeepComputedNumber(c Change, isStopped bool) {
+	if !c.After.IsComputed() {
+		if !isStopped && c.endsSleep() {
+			SetInstances(c.After, 1)
 		}
-		instances, requested := c.Before.GetInstances(), c.requestedInstances()
-		if requested != nil {
-			instances = c.After.GetInstances()
+		return
+	}
+	instances, requested := c.Before.GetInstances(), c.requestedInstances()
+	if requested != nil {
+		instances = c.After.GetInstances()
+	}
+	switch {
+	case !c.After.CanSleep(), requested != nil && *requested == 0:
+	case isStopped:
+		if c.Asked.GetDeclared() && !c.Asked.ForceInstances {
+			instances = 0
 		}
-		if wantsNone := requested != nil && *requested == 0; c.After.CanSleep() && !wantsNone && c.needsTrial() {
-			instances = max(instances, 1)
-		}
-		if policy := c.After.GetAutoscale(); policy != nil {
-			instances = WithinRange(policy, instances)
-		}
-		if instances != c.After.GetInstances() {
-			SetInstances(c.After, instances)
-		}
+	case c.needsTrial():
+		instances = max(instances, 1)
+	}
+	if policy := c.After.GetAutoscale(); policy != nil {
+		instances = WithinRange(policy, instances)
+	}
+	if instances != c.After.GetInstances() {
+		SetInstances(c.After, instances)
 	}
 }
 

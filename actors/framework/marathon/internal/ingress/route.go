@@ -411,7 +411,9 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 	latest := apps.Definition(id)
 	next := &pb.Route{
 		AppId: id, Failing: g.failing.Has(id), StopMessage: g.StopMessage(id), Compress: latest.GetLabels()[pb.CompressLabel] == "true",
-		IdleSeconds: latest.GetAutoscale().GetIdleSeconds(), Asleep: latest.IsAsleep(),
+	}
+	if !g.IsStopped(latest) {
+		next.IdleSeconds, next.Asleep = latest.GetAutoscale().GetIdleSeconds(), latest.IsAsleep()
 	}
 	r.passwords, r.unmet = nil, ordered.Map[string, string]{}
 	for n, target := range targets {

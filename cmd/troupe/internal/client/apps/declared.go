@@ -126,7 +126,7 @@ func (c *Change) StateOf(ctx context.Context, part *pb.Part, t *pb.Target) strin
 	case err != nil:
 	case app.Finished >= max(app.GetInstances(), 1) || app.RunsItself():
 		return finished
-	case app.IsStopped(): // Somebody may have stopped it since the plan was made.
+	case app.IsStopped(), app.IsAsleep() && app.State == appstate.Suspended: // Somebody may have stopped it since the plan was made.
 		return stopped
 	}
 	return "running"
