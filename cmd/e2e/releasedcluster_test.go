@@ -289,7 +289,8 @@ func (c releasedCluster) checkHistory() {
 		var got any
 		eventually(c.t, "Marathon responds to "+path, func() error { return c.marathon.get(path, &got) })
 		want := responses[request]
-		if !hasValues(got, want) || c.is(withExactResponses) && !reflect.DeepEqual(got, want) {
+		hasStrictClients := !strings.HasPrefix(path, "/v2/revisions/") // Only Troupe's own routes may gain fields.
+		if !hasValues(got, want) || hasStrictClients && c.is(withExactResponses) && !reflect.DeepEqual(got, want) {
 			c.t.Fatalf("%s:\ngot  %v\nwant %v", path, got, want)
 		}
 	}
