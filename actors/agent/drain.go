@@ -72,10 +72,15 @@ func (a *Agent) drainStatus(f *framework, status *mesos.TaskStatus) {
 	}
 }
 
-// drained removes the drain after all tasks have finished. The master decides what happens next.
+// drained removes the drain after all executors have stopped, even if updates aren't acknowledged. The master decides what happens next.
 func (a *Agent) drained(ctx actors.Context) {
-	if a.drain.config == nil || a.operations.Len() > 0 || a.frameworks.Len() > 0 {
+	if a.drain.config == nil || a.operations.Len() > 0 {
 		return
+	}
+	for e := range a.executors() {
+		if e.phase != executorTerminated {
+			return
+		}
 	}
 	ctx.Log().Info().Msg("draining finished")
 	a.drain = drain{}

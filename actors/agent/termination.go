@@ -252,6 +252,7 @@ func (a *Agent) retireExecutor(ctx actors.Context, e *executor) {
 		a.removeExecutor(ctx, e)
 		a.retireFramework(ctx, e.framework)
 	}
+	a.drained(ctx)
 }
 
 // removeExecutor moves a stopped executor to the completed ones. Its sandbox is kept until garbage collection.

@@ -19,6 +19,11 @@ func (m *Master) disconnectFramework(ctx actors.Context, f *framework) {
 	m.discardOffersOf(ctx, f)
 	m.discardInverseOffers(ctx, f)
 	m.changedFramework(f)
+	for t := range f.tasks.All() {
+		if t.agent != nil && t.proto.GetState().IsTerminal() {
+			m.noteTermination(t.agent)
+		}
+	}
 	if f.returning > 0 {
 		return // It is connected again after the response of the registry.
 	}

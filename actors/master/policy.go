@@ -2,6 +2,7 @@ package master
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
@@ -173,11 +174,18 @@ func (m *Master) noteTermination(a *agent) {
 	}
 }
 
+// delaysDrain is false for an ended task whose scheduler is disconnected, because that scheduler may itself wait for the agent. The
+// agent keeps the update for it, unless the drain removes the agent.
+func (t *task) delaysDrain() bool {
+	return !t.proto.GetState().IsTerminal() || t.framework.connected() || t.agent.drain.GetConfig().GetMarkGone()
+}
+
 // finishDrains completes the drain of agents without remaining tasks and operations, and marks them as gone if
 // requested.
 func (m *Master) finishDrains(ctx actors.Context) {
 	for _, a := range m.draining {
-		done := a.drain.GetState() == mesos.DrainState_DRAINING && len(a.tasks.list) == 0 && len(a.orphanedTasks) == 0 && a.operations.Len() == 0
+		done := a.drain.GetState() == mesos.DrainState_DRAINING && len(a.orphanedTasks) == 0 && a.operations.Len() == 0 &&
+			!slices.ContainsFunc(a.tasks.list, (*task).delaysDrain)
 		if !done || m.agents.Get(a.id) != a || m.transitions[a.id] != 0 || m.pendingPolicy(a.id) != nil {
 			continue // If its policy changes, this is checked again afterwards.
 		}

@@ -128,6 +128,9 @@ func (m *Master) updateTask(ctx actors.Context, t *task, status *mesos.TaskStatu
 	m.ports.taskChanged(t)
 	m.returnResources(ctx, t.framework.frameworkID, p.AgentId, p.Resources, nil)
 	m.countEnd(ctx, t.framework, p.GetState(), status)
+	if t.agent != nil {
+		m.noteTermination(t.agent)
+	}
 }
 
 // appendStatus keeps only the last of consecutive statuses with the same state. It omits `data`, which can be large.
