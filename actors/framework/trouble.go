@@ -18,6 +18,11 @@ func (s *Session) ReportTroubles(troubles ...*trouble.Trouble) {
 	s.framework.replaceTroubles(s, troubles)
 }
 
+// ReportFurtherTroubles is like ReportTroubles, but the master continues to report the framework's failing, slow and unhealthy tasks.
+func (s *Session) ReportFurtherTroubles(troubles ...*trouble.Trouble) {
+	s.framework.revise(s, &wire.ReportTroubles{Troubles: troubles, OnlyStore: new(true)})
+}
+
 func (f *Framework) replaceTroubles(ctx actors.Context, troubles []*trouble.Trouble) {
 	f.revise(ctx, &wire.ReportTroubles{Troubles: troubles})
 }

@@ -96,6 +96,8 @@ func (a App) Program(d Deployment) sdk.Program {
 		Task: d.Task, Hosts: uint32(cmp.Or(d.Hosts, defaultHosts)), Shards: uint32(cmp.Or(a.Shards, defaultShards)),
 		ExternalStore: d.Store != nil, Revision: fmt.Sprintf("%.8x", sha256.Sum256(task)),
 	}
+	watch := &watchdog{}
+	a.Kinds = watch.wrap(a.Kinds)
 	return sdk.Program{
 		Scheduler: func() framework.Scheduler { return &scheduler{configured: settings} },
 		Executor:  func() custom.Executor { return &host{app: a} },
@@ -103,7 +105,10 @@ func (a App) Program(d Deployment) sdk.Program {
 			storeKind: {New: func(actors.Message) actors.Adapter { return storeAdapter{d.Store} }},
 			serverKind: {
 				New: func(config actors.Message) actors.Adapter {
-					return &server{parent: parentOf(config), settings: settings, serve: d.Serve, stop: func() {}}
+					return &server{
+						parent: parentOf(config), settings: settings, serve: d.Serve, stop: func() {},
+						watch: watch, closed: make(chan struct{}),
+					}
 				},
 				StandIn: func(config actors.Message) actors.Actor { return &serverStandIn{parentOf(config), settings} },
 			},
@@ -119,17 +124,20 @@ func parentOf(config actors.Message) actors.PID {
 	return actors.MustParsePID(string(serverKind), config.(*wrapperspb.StringValue).Value)
 }
 
-// server connects the scheduler or a host to its Deployment: it sends the settings, and runs Serve.
+// server connects the scheduler or a host to its Deployment: it sends the settings, and runs Serve and the watchdog.
 type server struct {
 	parent   actors.PID
 	settings *shards.Settings
 	serve    func(context.Context, *Client)
 	stop     context.CancelFunc
+	watch    *watchdog
+	closed   chan struct{}
 }
 
 func (s *server) Receive(messenger actors.Messenger, _ actors.PID, msg actors.Message) {
 	switch msg.(type) {
 	case *local.Started:
+		go s.watch.run(s.closed)
 		if messenger.Send(s.parent, s.settings); s.serve == nil {
 			return
 		}
@@ -151,6 +159,7 @@ func (s *server) Receive(messenger actors.Messenger, _ actors.PID, msg actors.Me
 
 func (s *server) Close() error {
 	s.stop()
+	close(s.closed)
 	return nil
 }
 

@@ -124,7 +124,7 @@ func (h *host) request(s *custom.Session, in incoming) {
 	case !known:
 		in.refuse(s, shards.Response_NOT_HANDLED, fmt.Sprintf("the app %s has no kind %q", h.app.Name, address.Kind))
 	case kind.durable && !h.isLeased():
-		in.refuse(s, shards.Response_RETRY, "the host can't renew its lease: "+cmp.Or(h.storeError, "the store doesn't respond"))
+		in.refuse(s, shards.Response_RETRY, "the host can't renew its lease: "+h.storeProblem())
 	case kind.durable && h.next.bytes > maxBatch:
 		in.refuse(s, shards.Response_RETRY, "too many requests wait for the store")
 	default:

@@ -1,6 +1,7 @@
 package named
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -75,7 +76,12 @@ func (h *host) renew(s *custom.Session) {
 	s.After(lapseTime, &shards.LapseDue{Sync: h.sent})
 	h.renewalDue = true
 	h.sync(s)
+	if h.settings.ExternalStore && h.lapsed > 0 && h.confirmed <= h.lapsed {
+		s.SendToScheduler(&shards.Failure{Reason: h.storeProblem()})
+	}
 }
+
+func (t *tenure) storeProblem() string { return cmp.Or(t.storeError, "the store doesn't respond") }
 
 func (h *host) storeAvailable(s *custom.Session) {
 	if h.settings != nil && !h.settings.ExternalStore && h.store != s.Sender() {

@@ -32,8 +32,6 @@ const (
 	gracePeriod = 30 * time.Second
 	// failurePause is the number of seconds without launches after a host has failed to start.
 	failurePause = 5
-	// readyPatience is the number of seconds between two warnings that no current host is ready.
-	readyPatience = 60
 )
 
 // scheduler keeps hosts running, replaces outdated ones, and is the default store.
@@ -46,9 +44,10 @@ type scheduler struct {
 
 	hosts  ordered.Map[string, *shards.Host] // by task
 	ledger ledger.Ledger
-	// pause is the number of seconds until the next launch, and waited the number since a current host was last ready.
-	pause, waited int
-	suppressed    bool
+	// pause is the number of seconds until the next launch.
+	pause      int
+	suppressed bool
+	symptoms
 	// subscribed means that this run has its framework's ID, without which it can't connect to the hosts.
 	subscribed bool
 }
@@ -220,12 +219,7 @@ func (p *scheduler) tick(s *framework.Session) {
 			s.Revive()
 		}
 	}
-	if p.waited++; isReady {
-		p.waited = 0
-	} else if p.waited%readyPatience == 0 {
-		s.Log().Warn().Int("starting", len(agents)).Int("former", p.hosts.Len()-len(agents)).
-			Msg("no host of this build is ready; it needs an agent with free resources, in addition to those of former hosts, and the store")
-	}
+	p.reportTroubles(s, len(agents) > 0)
 	p.stopOne(s, isReady, len(agents) > int(p.settings.Hosts))
 	s.After(time.Second, &shards.TickDue{})
 }

@@ -3,9 +3,6 @@ package named
 import (
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
@@ -46,32 +43,6 @@ func TestStoredFormat(t *testing.T) {
 	})
 	if result.Lost || result.Table.Shards != 4 || result.Table.Leases[0].Shards[0] != 1 || string(result.Loaded[0]) != "tea" {
 		t.Error(result)
-	}
-}
-
-// logged is an actor whose log is kept.
-type logged struct {
-	actors.Actor
-	actors.Context
-	log strings.Builder
-}
-
-func (l *logged) Receive(ctx actors.Context, msg actors.Message) {
-	l.Context = ctx
-	l.Actor.Receive(l, msg)
-}
-
-func (l *logged) Log() *zerolog.Logger { return new(zerolog.New(&l.log)) }
-
-func TestWarnsWhileNoHostIsReady(t *testing.T) {
-	p := &scheduler{}
-	actor := &logged{Actor: framework.New(&local.FrameworkConfig{Info: &mesos.FrameworkInfo{}}, p)}
-	runtime := actortest.New(storePID, actor)
-	runtime.Start()
-	runtime.Receive(p.server, &shards.Settings{Hosts: 1})
-	runtime.Advance(150 * time.Second)
-	if strings.Count(actor.log.String(), "no host of this build is ready") != 2 {
-		t.Errorf("expected one warning for each minute: %s", &actor.log)
 	}
 }
 

@@ -106,10 +106,16 @@ func (l *Ledger) Sync(request *shards.Sync) (result *shards.Synced, change Chang
 	for _, state := range request.Loads {
 		result.Loaded = append(result.Loaded, l.states.Get(keyOf(state)))
 	}
-	if l.bytes >= Limit {
-		result.Full = fmt.Sprintf("the scheduler's store has reached its limit of %d MB; reset states, or use PostgreSQL", Limit>>20)
-	}
+	result.Full = l.Full()
 	return result, change
+}
+
+// Full returns the reason why states must not grow; empty if they may.
+func (l *Ledger) Full() string {
+	if l.bytes < Limit {
+		return ""
+	}
+	return fmt.Sprintf("the scheduler's store has reached its limit of %d MB; reset states, or use PostgreSQL", Limit>>20)
 }
 
 func (l *Ledger) apply(request *shards.Sync, change *Change) {
