@@ -34,7 +34,7 @@ func TestWebUIOnBadDay(t *testing.T) {
 	create("/shop/mail", `"cpus": 0.1, "backoffSeconds": 600, "cmd": "echo no SMTP host >&2; exit 3"`)
 	create("/shop/web", fmt.Sprintf(`"cpus": 0.1, "env": {"MODE": "<i>live", "API_KEY": "hunter2", "DATABASE": "postgres://shop:hunter2@db/shop"}, "cmd": %q`,
 		`logged() { until grep -q $1 $2; do sleep 0.05; done; sleep 1.5; }; echo first; logged first stdout; `+ // The logger records whole seconds.
-			`printf '\033[31mERROR\033[0m\033[K second \342\200\256dne\n' >&2; logged dne stderr; echo third; exec sleep 1000`))
+			`printf '\033[31mERROR\033[0m\033[K second \342\200\256dne\n  at stack\n' >&2; logged dne stderr; echo third; exec sleep 1000`))
 	task := settled(t, marathon, "/shop/web", 1).Tasks[0].ID
 	open := func(address string, shown ...string) {
 		t.Helper()
@@ -92,12 +92,12 @@ func TestWebUIOnBadDay(t *testing.T) {
 
 	// The lines of both files are in the order in which they were written, although they contain no times.
 	b.click("Logs")
-	const lines = `[...document.querySelectorAll('pre > :not([hidden]) bdi')].map((line) => line.textContent.match(/first|ERROR second|third/)?.[0]).filter(Boolean).join()`
-	expect(lines, "first,ERROR second,third")
+	const lines = `[...document.querySelectorAll('pre > :not([hidden]) bdi')].map((line) => line.textContent.match(/first|ERROR second|at stack|third/)?.[0]).filter(Boolean).join()`
+	expect(lines, "first,ERROR second,at stack,third")
 	expect(`document.querySelector('pre .ansi1').textContent`, "ERROR")
 	check("broken-logs")
 	b.choose("Log level", "2")
-	expect(lines, "ERROR second")
+	expect(lines, "ERROR second,at stack")
 	b.choose("Log level", "")
 	b.await("the page follows the output again", `document.querySelector('pre').dataset.key === 'tail'`)
 	b.eval(`Date.now = ((time) => () => time)(Number([...document.querySelectorAll('pre > *')].find((line) => line.textContent.includes('third')).dataset.time) + 300_000); 0`)

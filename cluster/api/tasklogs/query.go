@@ -35,6 +35,8 @@ type Query struct {
 	Since, Until int64
 	// Grep is a regular expression for lines; empty: all.
 	Grep string
+	// Indented adds the indented lines that follow a matching one, such as those of a stack trace.
+	Indented bool
 	// Lines limits each stream of a task to its last matching lines, and Last all streams together; 0: no limit.
 	Lines, Last int64
 }
@@ -62,7 +64,7 @@ func ParseQuery(values url.Values) (q Query, err error) {
 			}
 		}
 	}
-	q.Finished = values.Get("finished") == "true"
+	q.Finished, q.Indented = values.Get("finished") == "true", values.Get("indented") == "true"
 	return q, q.Check()
 }
 
@@ -94,6 +96,9 @@ func (q Query) values() url.Values {
 	}
 	if q.Finished {
 		values.Set("finished", "true")
+	}
+	if q.Indented {
+		values.Set("indented", "true")
 	}
 	return values
 }

@@ -106,6 +106,10 @@ func (o *Output) scan(ctx context.Context, q Query, filter *Filter, base Lines, 
 	offset := max(0, from-bufferSize)
 	reader := o.from(offset)
 	buffer := make([]byte, 0, min(bufferSize, size-offset+1))
+	each := filter.Each
+	if q.Indented {
+		each = withIndented(filter)
+	}
 	for mark := 0; offset < to && ctx.Err() == nil; {
 		n, err := io.ReadFull(reader, buffer[len(buffer):cap(buffer)])
 		buffer = buffer[:len(buffer)+n]
@@ -121,7 +125,7 @@ func (o *Output) scan(ctx context.Context, q Query, filter *Filter, base Lines, 
 			continue
 		}
 		var found []Lines
-		filter.Each(buffer[:whole], func(begin, end int) {
+		each(buffer[:whole], func(begin, end int) {
 			last := offset + int64(end) - 1
 			if last < from || last >= to {
 				return
@@ -149,6 +153,32 @@ func (o *Output) scan(ctx context.Context, q Query, filter *Filter, base Lines, 
 		buffer = append(buffer[:0], buffer[whole:]...)
 	}
 	return problem
+}
+
+// withIndented returns a function like Filter.Each that also matches the indented lines after a match. Its texts continue each other.
+func withIndented(filter *Filter) func(text []byte, match func(begin, end int)) {
+	endsWithMatch := false
+	return func(text []byte, match func(begin, end int)) {
+		matched := 0 // the end of the last match
+		addIndented := func() {
+			for matched < len(text) && (text[matched] == ' ' || text[matched] == '\t') {
+				end := matched + cmp.Or(bytes.IndexByte(text[matched:], '\n')+1, len(text)-matched)
+				match(matched, end)
+				matched = end
+			}
+		}
+		if endsWithMatch {
+			addIndented()
+		}
+		filter.Each(text, func(begin, end int) {
+			if begin >= matched {
+				match(begin, end)
+				matched = end
+				addIndented()
+			}
+		})
+		endsWithMatch = matched == len(text)
+	}
 }
 
 // from returns a reader that begins at an offset.

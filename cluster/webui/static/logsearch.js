@@ -15,6 +15,9 @@ import {place, remember} from './shell.js';
 const firstLines = 1000;
 export const mostLines = 10_000;
 
+/** Whether only the level filters the lines. Indented ones, such as those of a stack, then belong to the line before them. */
+const isByLevel = () => !place().query.get('words') && Number(place().query.get('severity')) > 0;
+
 /** Returns the parameters of /task-logs for the settings in the address. Filters ignore case. */
 function parameters() {
   const {query} = place();
@@ -23,7 +26,7 @@ function parameters() {
   const minutes = Number(query.get('minutes'));
   const since = minutes > 0 ? (until || Math.floor(Date.now() / 1000)) - 60 * minutes : 0;
   const grep = query.get('words') || levelPatterns[Number(query.get('severity'))];
-  return {grep: grep ? `(?i)${grep}` : '', since: String(since), until: String(until), last: query.get('last') ?? String(firstLines)};
+  return {grep: grep ? `(?i)${grep}` : '', indented: String(isByLevel()), since: String(since), until: String(until), last: query.get('last') ?? String(firstLines)};
 }
 
 /**
@@ -45,8 +48,13 @@ export function logSearch(scope, belongs, changed) {
     const least = Number(place().query.get('severity'));
     const [tasks, hasNames] = [[...new Set(lines.map((line) => line.task_id))], 'group' in scope()];
     const atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 40;
+    /** The severity of the last line of each stream. @type {Map<string, string|undefined>} */
+    const last = new Map();
+    const inherits = isByLevel();
     pre.replaceChildren(...lines.map(({time, hostname, task_id: task, name, stream, text}) => {
       const line = readable(text, new Colors());
+      if (inherits && /^[ \t]/.test(text)) line.dataset.severity = last.get(task + stream) ?? line.dataset.severity;
+      last.set(task + stream, line.dataset.severity);
       line.prepend(h('b', {class: colorOf(tasks.indexOf(task)), 'data-at': timeText(time), title: `${stream} of ${task} on ${hostname}`},
         `${hasNames ? `${name} ` : ''}${shortName(task)} `));
       return line;
