@@ -143,7 +143,7 @@ func TestFilesAreSmall(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || sum == 0 || sum > 435_000 {
+	if err != nil || sum == 0 || sum > 437_000 {
 		t.Errorf("%d bytes, %v", sum, err)
 	}
 }

@@ -78,7 +78,7 @@ func TestAlerts(t *testing.T) {
 	c.must(t, "ann", "alert", "test", "shop")
 	c.fails(t, "ann", 3, "no receiver", "alert", "test", "pager")
 	c.fails(t, "ann", 3, "no receiver", "alert", "delete", "pager")
-	c.fails(t, "ann", 5, "Your groups for --group: /shop", "alert", "add", "spy", "--webhook="+in.URL)
+	c.fails(t, "ann", 5, "Choose one of your groups: /shop", "alert", "add", "spy", "--webhook="+in.URL)
 	c.fails(t, "ann", 1, "only allowed for admins of /", "alert", "add", "spy", "--group=/shop", "--webhook="+in.URL)
 	c.fails(t, "ops", 1, "exactly one", "alert", "add", "both", "--webhook="+in.URL, "--slack="+in.URL)
 	if status, text := c.ask(t, "service", "GET", c.master.address+"/secrets/.alerts/any", ""); status != http.StatusForbidden {

@@ -30,6 +30,8 @@ func TestWebUIAlertsAndImages(t *testing.T) {
 	add("url", in.URL+"/team")
 	b.awaitText("Added the receiver team.", "The group /shop has no recent tasks", "critical problems, jobs")
 	b.press("Add receiver…")
+	add("name", "team", "url", in.URL+"/other")
+	b.awaitText("The receiver team already exists. Use “Change…”")
 	add("name", "alive", "type", "heartbeat", "url", in.URL+"/alive")
 	b.awaitText("heartbeats")
 	b.press("Add receiver…")

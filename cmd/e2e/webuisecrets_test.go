@@ -56,6 +56,41 @@ func TestWebUISecrets(t *testing.T) {
 	c.run(0, "", "app delete --force shop/web")
 }
 
+// A wrong value blocks the restart of its app. The page restores the former one, once, and replaces that deployment.
+func TestWebUIRestoresSecretDuringDeployment(t *testing.T) {
+	hosttest.Slow(t, "webui")
+	t.Parallel()
+	b := openBrowser(t)
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startAgent()
+	c.marathon = c.startService("marathon")
+	c.run(0, "right", "secret set shop/db")
+	c.write("checked.json", `{"id": "/shop/web", "cmd": "test $P = right && touch ready; echo value $P; exec sleep 1000", "cpus": 0.1, "mem": 32,
+		"secrets": {"db": {"source": "shop/db"}}, "env": {"P": {"secret": "db"}},
+		"healthChecks": [{"protocol": "COMMAND", "command": {"value": "test -e ready"}, "intervalSeconds": 1, "timeoutSeconds": 20, "gracePeriodSeconds": 600}]}`)
+	c.run(0, "", "app run --file=checked.json")
+	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/#/secrets"}, nil)
+	b.pressIn("shop/db", "Set value…")
+	b.fill("value", "wrong")
+	b.press("Set")
+	c.await("app logs shop/web", "value wrong")
+
+	b.visit("#/deployments")
+	b.press("Undo…")
+	b.awaitText("Use “Former value…” on the “Secrets” page.")
+	b.press("Cancel")
+
+	b.visit("#/secrets")
+	b.pressIn("shop/db", "Former value…")
+	b.press("Restore")
+	b.awaitText("no app was restarted: a deployment is in progress", "Replace the deployment in progress")
+	b.eval("document.querySelector('dialog [name=force]').click()")
+	b.press("Restore")
+	c.await("app list -o json", `"deployments": []`) // Only the right value completes it.
+	b.awaitGone("outdated")
+}
+
 // The form of an app gives it a domain, a secret and a volume, and shows them again. The app then stops with a message.
 func TestWebUIFormWithSecretAndVolume(t *testing.T) {
 	hosttest.Slow(t, "webui")

@@ -60,6 +60,7 @@ function editReceiver(former) {
     url, mail, field('group', 'Group', {required: true, value: former?.group ?? groupsWith('admin')[0], hint: 'Only problems in this group are sent. / includes those of hosts.'}), filters],
     act: reporting(async (values) => {
       const [name, group] = [typed(values, 'name'), typed(values, 'group').replace(/^\/?/, '/')];
+      if (!former && listed?.receivers?.some((other) => other.name === name)) throw new Error(`The receiver ${name} already exists. Use “Change…” in the list.`);
       const receiver = {type: typed(values, 'type'), group, severity: values.get('severity') ?? undefined, events: values.getAll('events'),
         email: typed(values, 'email').split(',').filter(Boolean), from: typed(values, 'from')};
       const {unknown_target} = await (await send('PUT', receiverPath(name), {receiver, url: typed(values, 'url'), replace: !!former})).json();
@@ -117,7 +118,7 @@ const length = ({started, ended = Date.now() / 1000}) => ended - started;
 /** @param {NonNullable<typeof listed>} lists @param {() => void} changed */
 const alertTables = ({receivers = [], silences, problems = []}, changed) => [table({
   title: 'Receivers', rows: receivers, changed,
-  empty: 'No receivers: problems are not sent anywhere.',
+  empty: mayIn('admin', '/') ? 'No receivers: problems are not sent anywhere.' : 'No receivers that you may view.',
   text: (receiver) => `${receiver.name} ${destination(receiver)} ${receiver.group}`,
   columns: [
     {title: 'Name', cell: (receiver) => receiver.name, by: (receiver) => receiver.name},

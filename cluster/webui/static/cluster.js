@@ -28,6 +28,8 @@ export const cluster = {
   known: false,
   /** The error of the stream; empty while it is connected. */
   trouble: '',
+  /** Whether the trouble is a lack of rights, which no other master would solve. */
+  isDenied: false,
 };
 
 /** Returns the name that users see for the hostname of an agent. @param {string} hostname */
@@ -273,12 +275,13 @@ export async function follow(changed) {
         events[event.type]?.(event);
         if (event.type !== 'HEARTBEAT') next++;
         pause = 1000;
-        cluster.trouble = '';
+        [cluster.trouble, cluster.isDenied] = ['', false];
         changed();
       });
       cluster.trouble = 'The master closed the connection.';
     } catch (error) {
-      if (isDenial(error)) forget();
+      cluster.isDenied = isDenial(error);
+      if (cluster.isDenied) forget();
       cluster.trouble = silence.signal.aborted ? silence.signal.reason.message : error instanceof Refused ? error.message : lost;
     }
     clearInterval(watch);

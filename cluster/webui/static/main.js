@@ -143,7 +143,7 @@ function showButton() {
 
 if (isIn(apps) || isIn(jobs) || isIn(['search', '', 'home'])) await readServices(() => {}); // These pages send requests to them.
 awaitRights();
-const changed = run({name: () => brand.textContent ?? '', menu, find, help: otherMasters, source: () => absent() ? cluster : isIn(apps) ? marathon : isIn(jobs) ? chronos : cluster});
+const changed = run({name: () => brand.textContent ?? '', menu, find, help: () => !cluster.isDenied && otherMasters(), source: () => absent() ? cluster : isIn(apps) ? marathon : isIn(jobs) ? chronos : cluster});
 searchBox();
 showButton();
 const updateRights = () => readRights(() => {

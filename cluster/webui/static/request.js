@@ -29,6 +29,8 @@ export const asJSON = {'Content-Type': 'application/json', Accept: 'application/
 
 /** The page's own words for refusals whose texts are written for commands, by their codes. @type {Record<string, string>} */
 const wordings = {
+  deploying: 'Another deployment is in progress. Wait until it has finished, or stop it on the “Deployments” page.',
+  only_secrets: 'Only secrets have changed, and a rollback keeps their values. Use “Former value…” on the “Secrets” page.',
   no_command: 'Enter an image or a command.',
   no_service: 'The service for this page is not connected to the master. Running tasks continue.',
   no_leader: 'No master leads at the moment. Running tasks continue.',
@@ -39,7 +41,7 @@ function reason(text) {
   if (!/^[{[<]/.test(text)) return text;
   try {
     const {message, details, errors, deployments} = JSON.parse(text);
-    if (deployments?.length > 0) return 'Another deployment is in progress. Wait until it has finished, or stop it on the “Deployments” page.';
+    if (deployments?.length > 0) return wordings.deploying;
     const list = [details, errors].flat().map((detail) => detail?.errors ? `${detail.path}: ${detail.errors.join(', ')}` : detail?.message ?? detail);
     return [message, ...list].filter((line) => typeof line === 'string').join('\n');
   } catch {

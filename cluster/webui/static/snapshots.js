@@ -1,5 +1,6 @@
 // Snapshots and used sizes of named volumes. Only the master has them.
 
+import {hostName} from './cluster.js';
 import {ask, field, later, typed} from './dialog.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, time} from './format.js';
@@ -114,6 +115,15 @@ const cancelRestore = ({id, name}) => ask({
   act: () => send('DELETE', `/v2/volumes${escaped(id)}`),
 });
 
+/** @param {Volume} volume */
+const use = ({id, name, host}) => ask({
+  title: `Use ${id} as ${name}?`, button: 'Use', danger: true,
+  about: `Its apps get the files of this generation on ${hostName(host)}, and no longer see later data. The present files stay as a replaced generation. Other volumes don’t change.`,
+  act: () => send('POST', `/v2/volumes${escaped(id)}::use`, {}).catch((error) => {
+    throw error.code === 'volume_in_use' ? new Error(`A task uses ${name}. Stop its apps and jobs first, and start them afterwards.`) : error;
+  }),
+});
+
 /** Whether the user may save and restore a generation. @param {Volume} volume */
 const isChangeable = (volume) => volume.setUp && ['ready', 'unavailable'].includes(volume.state) && mayChange(volume.name);
 
@@ -124,6 +134,7 @@ const isRestorable = (volume) => isChangeable(volume) && volume.member === undef
 export const snapshotButtons = (volume) => [
   isChangeable(volume) && volume.state === 'ready' && [button('Snapshot…', () => create(volume)), ' '],
   isRestorable(volume) && button('Restore…', () => restore(volume.name, volume.snapshots)),
+  volume.state === 'replaced' && volume.member === undefined && mayChange(volume.name) && button('Use…', () => use(volume)),
   volume.state === 'restoring' && mayChange(volume.name) && button('Cancel restore…', () => cancelRestore(volume), true),
 ];
 

@@ -28,4 +28,10 @@ assert.equal(cluster.agents.get('S').host, 'host');
 assert.deepEqual([cluster.agents.get('J').host, cluster.agents.get('J').hostname], ['host2', '10.0.0.2']);
 await readAgent('S');
 assert(!cluster.agents.has('S'));
+
+// Another master is no remedy for a lack of rights.
+assert(!cluster.isDenied);
+globalThis.fetch = async () => new Response('ann has no grant', {status: 403});
+while (!cluster.trouble.includes('no grant')) await new Promise((resolve) => setTimeout(resolve, 50));
+assert(cluster.isDenied);
 process.exit(); // or it would subscribe again

@@ -40,6 +40,7 @@ for (const [body, code, message] of [
   ['{"errors": [{"code": "DENIED", "message": "the image is used"}]}', '', 'the image is used'],
   ['{"other": {"format": 1}}', '', 'The server returned status 503.'],
   ['<html>Bad gateway</html>', '', 'The server returned status 503.'],
+  ['{"message": "Revision 2 is still deploying; replace it with --force"}', 'deploying', /stop it on the “Deployments” page/],
   ['No leader elected; another master may lead, which --master=b:5050 finds', 'no_leader', 'No master leads at the moment. Running tasks continue.'],
 ]) {
   globalThis.fetch = async () => new Response(body, {status: 503, headers: {'Troupe-Code': code}});

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/marathon/appstate"
@@ -160,7 +161,7 @@ func (o *operation) planStop() *pb.Refused {
 	}
 	for _, d := range o.cluster.Deployments() { // Marathon would accept the stop of a release step, because it changes nothing.
 		if at := slices.IndexFunc(apps, func(app *pb.AppStatus) bool { return awaits(d, pb.ReleaseAction, app.App.GetId()) }); at >= 0 {
-			return refuse(conflict, "%s was not stopped, because the deployment %s runs its release; wait for it, or abort it with --force", apps[at].App.GetId(), d.GetId())
+			return refusal.Deploying("%s was not stopped, because the deployment %s runs its release; wait for it, or abort it with --force", apps[at].App.GetId(), d.GetId())
 		}
 	}
 	return nil

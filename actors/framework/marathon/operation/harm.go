@@ -2,12 +2,12 @@ package operation
 
 import (
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -111,8 +111,7 @@ func refuseSecrets(names []string) *pb.Refused {
 	if names = distinct(names); names == nil {
 		return nil
 	}
-	return refuse(invalid, "Nothing was changed, because only the secret %s differs, and a rollback keeps its value. "+
-		"To restore that: troupe secret rollback %s", strings.Join(names, ", "), names[0])
+	return refusal.OnlySecrets(names)
 }
 
 func withoutRotation(def *pb.App) *pb.App {

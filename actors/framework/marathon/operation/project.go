@@ -147,7 +147,7 @@ func (p Project) check(request *pb.StartOperation, c Cluster) *pb.Refused {
 	// A revision in progress is replaced only by one that continues it.
 	for _, a := range last.Apps {
 		if a.Awaited && !slices.Contains(asked.Apps, a.Id) && !slices.Contains(request.Remove, a.Id) {
-			return refusal.Conflict("Revision %d of %s is still deploying %s; wait for it, or replace it with --force", last.Number, asked.Group, a.Id)
+			return refusal.Deploying("Revision %d of %s is still deploying %s; wait for it, or replace it with --force", last.Number, asked.Group, a.Id)
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ func (s *Server) addReceiver(w http.ResponseWriter, r *http.Request, name string
 		return err
 	}
 	if err := who.Require(rights.Admin, receiver.Group); err != nil {
-		return handler.Forbid(errors.New(err.Error() + ". Your groups for --group: " + strings.Join(groups, ", ")))
+		return handler.Forbid(errors.New(err.Error() + ". Choose one of your groups: " + strings.Join(groups, ", ")))
 	}
 	if request.Replace && request.Url == "" {
 		if err := s.keepURL(r.Context(), receiver, request, groups); err != nil {

@@ -3,6 +3,7 @@ package refusal
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/consequence"
@@ -18,6 +19,12 @@ const (
 	StatusOutdated    = 412
 	StatusInvalid     = 422
 	StatusUnavailable = 503
+)
+
+// Codes of refusals whose texts name flags or commands, so that the web UI can use its own words.
+const (
+	codeDeploying   = "deploying"
+	codeOnlySecrets = "only_secrets"
 )
 
 func refuse(status int32, format string, args ...any) *pb.Refused {
@@ -37,6 +44,23 @@ func NotFound(format string, args ...any) *pb.Refused {
 // Conflict refuses a request that the present state doesn't allow.
 func Conflict(format string, args ...any) *pb.Refused {
 	return refuse(StatusConflict, format, args...)
+}
+
+// Deploying refuses a request that would have to replace a deployment in progress.
+func Deploying(format string, args ...any) *pb.Refused {
+	return &pb.Refused{Status: StatusConflict, Code: codeDeploying, Message: fmt.Sprintf(format, args...)}
+}
+
+// VolumeInUse refuses a request until the apps of a volume are stopped.
+func VolumeInUse(format string, args ...any) *pb.Refused {
+	return &pb.Refused{Status: StatusConflict, Code: calls.CodeVolumeInUse, Message: fmt.Sprintf(format, args...)}
+}
+
+// OnlySecrets refuses a rollback that would undo nothing but a change of these secrets.
+func OnlySecrets(names []string) *pb.Refused {
+	return &pb.Refused{Status: StatusInvalid, Code: codeOnlySecrets, Message: fmt.Sprintf(
+		"Nothing was changed, because only the secret %s differs, and a rollback keeps its value. To restore that: troupe secret rollback %s",
+		strings.Join(names, ", "), names[0])}
 }
 
 // Unaccepted refuses a request that doesn't accept all its consequences. It returns nil if it does, or if it has no acceptance.

@@ -193,7 +193,7 @@ func (v View) refuseMounted(name string) *pb.Refused {
 			return refusal.Conflict("Volume %s may be in use by %s on %s; wait until `troupe agents` shows that host as unreachable, "+
 				"or stop the app with `troupe app scale %[2]s 0`", name, i.App.id(), i.At.Host)
 		default:
-			return refusal.Conflict("Volume %s is in use by %s on %s; stop it first with `troupe app scale %[2]s 0`", name, i.App.id(), i.At.Host)
+			return refusal.VolumeInUse("Volume %s is in use by %s on %s; stop it first with `troupe app scale %[2]s 0`", name, i.App.id(), i.At.Host)
 		}
 	}
 	switch unfinished, active := v.Apps.Runs(name); {
