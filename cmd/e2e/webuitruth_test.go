@@ -27,6 +27,8 @@ func TestWebUIAfterRevocation(t *testing.T) {
 	b.awaitText("Active tasks 1", "web.shop")
 	b.awaitGone("web.blog")
 
+	b.visit("#/alerts")
+	b.awaitText("No receivers that you may view.")
 	b.visit("#/apps")
 	b.awaitText("/shop/web")
 	c.must(t, "ops", "access", "revoke", "ann", "/shop")
