@@ -132,4 +132,4 @@ type fixedMembers struct{}
 
 func (fixedMembers) StartMember(*protocluster.Cluster) error { return nil }
 func (fixedMembers) StartClient(*protocluster.Cluster) error { return nil }
-func (fixedMembers) Shutdown(bool) error                { return nil }
+func (fixedMembers) Shutdown(bool) error                     { return nil }
