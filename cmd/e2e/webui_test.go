@@ -105,7 +105,7 @@ func TestWebUI(t *testing.T) {
 	b.visit("#/tasks")
 	b.awaitText("Failed in the last hour 1", "broken", "Command exited with status 3")
 	b.visit("#/search?for=broken")
-	b.awaitText("Task broken\nIt failed: Command exited with status 3. Read its error output")
+	b.awaitText("Task broken\nIt failed: Command exited with status 3. Show its output")
 
 	b.visit("#/agents/" + agent)
 	b.press("Deactivate…")
