@@ -3,8 +3,8 @@ package ingress
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"slices"
+	"strings"
 	"time"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -25,7 +25,10 @@ func (g *Ingress) tcpURL(now time.Time, r *route, spec Domain) string {
 			scheme = "tcp://"
 		}
 	}
-	return scheme + net.JoinHostPort(host, fmt.Sprint(spec.publicPort()))
+	if strings.Contains(host, ":") { // It is an IPv6 address.
+		host = "[" + host + "]"
+	}
+	return fmt.Sprintf("%s%s:%d", scheme, host, spec.publicPort())
 }
 
 // portProblems reports the built-in balancers that have a route, and haven't opened its TCP port.
