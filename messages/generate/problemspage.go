@@ -15,7 +15,7 @@ const problemsIntroduction = `# Kinds of problems
 <!-- ` + "`task generate`" + ` makes this page from messages/trouble/kinds/table.go. -->
 
 Each problem that ` + "[`troupe trouble`](../operations/troubleshooting.md)" + ` reports has a kind, by which scripts and the receivers of
-[alerts](../guide/alerts.md) can select it. The tables show its highest severity; the effect on your users decides.
+[alerts](../guide/alerts.md) can select it. The tables show each kind's highest severity. It is lower while your users aren't affected.
 [The API](api.md#problems-and-reasons) describes the JSON.
 `
 

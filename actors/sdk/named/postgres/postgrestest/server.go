@@ -25,7 +25,7 @@ const nobody = 65534
 // Start runs a server with a new folder below parent, or below the temporary folder. It listens only on a socket in that folder.
 func Start(parent string) (url string, stop func(), err error) {
 	if Programs() == "" {
-		return "", nil, errors.New("Debian's package postgresql isn't installed")
+		return "", nil, errors.New("the Debian package postgresql isn't installed")
 	}
 	dir, err := os.MkdirTemp(parent, "postgres")
 	if err != nil {
