@@ -304,7 +304,9 @@ type AccessToken struct {
 	Expires int64  `protobuf:"varint,3,opt,name=expires" json:"expires,omitempty"`
 	Creator string `protobuf:"bytes,4,opt,name=creator" json:"creator,omitempty"`
 	// A client has sent the token shortly before its expiry, or after it. Earlier versions keep the field, but don't set it.
-	InUse         bool `protobuf:"varint,5,opt,name=in_use,json=inUse" json:"in_use,omitempty"`
+	InUse bool `protobuf:"varint,5,opt,name=in_use,json=inUse" json:"in_use,omitempty"`
+	// The token reads all metrics without a grant. Earlier versions keep the field, and allow the token nothing.
+	Metrics       bool `protobuf:"varint,6,opt,name=metrics" json:"metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -370,6 +372,13 @@ func (x *AccessToken) GetCreator() string {
 func (x *AccessToken) GetInUse() bool {
 	if x != nil {
 		return x.InUse
+	}
+	return false
+}
+
+func (x *AccessToken) GetMetrics() bool {
+	if x != nil {
+		return x.Metrics
 	}
 	return false
 }
@@ -605,13 +614,14 @@ const file_local_rights_proto_rawDesc = "" +
 	"\x05Grant\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
-	"\x04user\x18\x03 \x01(\tR\x04user\"\x8a\x01\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\"\xa4\x01\n" +
 	"\vAccessToken\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x03R\acreated\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\x03R\aexpires\x12\x18\n" +
 	"\acreator\x18\x04 \x01(\tR\acreator\x12\x15\n" +
-	"\x06in_use\x18\x05 \x01(\bR\x05inUse\"Z\n" +
+	"\x06in_use\x18\x05 \x01(\bR\x05inUse\x12\x18\n" +
+	"\ametrics\x18\x06 \x01(\bR\ametrics\"Z\n" +
 	"\vSetGrantees\x121\n" +
 	"\bgrantees\x18\x01 \x03(\v2\x15.troupe.local.GranteeR\bgrantees\x12\x18\n" +
 	"\aremoved\x18\x02 \x03(\tR\aremoved\"\x0e\n" +

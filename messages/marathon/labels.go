@@ -14,6 +14,7 @@ const (
 	PasswordLabel         = "TROUPE_PASSWORD"
 	AllowLabel            = "TROUPE_ALLOW"
 	CompressLabel         = "TROUPE_COMPRESS"
+	MetricsLabel          = "TROUPE_METRICS"
 	MinRunningTimeLabel   = "TROUPE_MIN_RUNNING_TIME"
 	PullPolicyLabel       = "TROUPE_PULL_POLICY"
 	RestartLabel          = "TROUPE_RESTART"
@@ -56,6 +57,7 @@ func AppLabels() []AppLabel {
 		{PasswordLabel, byUser, "names a secret in the format of htpasswd, for basic authentication"},
 		{AllowLabel, byUser, "lists the networks of allowed clients"},
 		{CompressLabel, byUser, "is true if load balancers compress the app's responses"},
+		{MetricsLabel, byUser, "is where instances serve metrics for Prometheus, as `[:PORT]/PATH`; PORT is a number or a name, by default the first port"},
 		{MinRunningTimeLabel, byUser, "is how long a new instance without checks must run before it counts as ready, such as 30s"},
 		{PullPolicyLabel, byUserOrCompose, "is always, missing or never, and decides when a tag is resolved again"},
 		{RestartLabel, byUserOrCompose, "is always or on-failure; with on-failure, an instance that exits with 0 is not replaced"},

@@ -53,6 +53,7 @@ var Features = []Feature{
 	GivenPorts,
 	{7, "apps that sleep", "autoscale.idleSeconds", Servers},
 	{7, "TCP ports of load balancers", "tcp", Servers},
+	{7, "metrics of apps", "labels.TROUPE_METRICS", Servers},
 	{7, "apps that are schedulers", "labels.TROUPE_FRAMEWORK=true", Servers | Agents},
 }
 

@@ -35,7 +35,7 @@ func (m *Marathon) launchOf(d *demand, i *instance, offer *mesos.Offer, taken re
 		HasNetwork: m.services.link.Enabled(), JoinsService: d.joinsService(),
 		AgentLevel:   m.agentLevelsOf(definition).required,
 		NamedVolumes: m.volumes.Mounts(definition, !d.isOneOff()), OwnVolumes: i.volumes(), Filled: i.record.GetFilled(),
-		CheckOrigin: m.executorCheckOrigin(i, definition), Awaited: !d.isOneOff() && d.app.isWaking(),
+		CheckOrigin: m.executorCheckOrigin(i, definition), Awaited: !d.isOneOff() && d.app.isWaking(), OneOff: d.isOneOff(),
 		AsRoot: definition.GetUser() == "root" && (m.versions == nil || version.Level(version.OfAgent(m.versions, offer.GetAgentId().GetValue())) > 0),
 	}
 }

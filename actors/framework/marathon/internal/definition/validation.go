@@ -37,6 +37,7 @@ func (s Settings) Validate(p *refusal.Problems, a *pb.App) {
 	s.validateAutoscale(p, a)
 	validateNetworks(p, a)
 	validatePorts(p, a)
+	validateMetrics(p, a)
 	validateContainer(p, a)
 	validateVolumes(p, a)
 	validateAnonymousVolumes(p, a)

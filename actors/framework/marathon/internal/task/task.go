@@ -62,6 +62,8 @@ type Launch struct {
 	CheckOrigin string
 	// Awaited means that requests may wait until the task is healthy.
 	Awaited bool
+	// OneOff means that the task is not an instance of the app, and serves no metrics.
+	OneOff bool
 }
 
 // App describes a task of an app.
@@ -97,6 +99,11 @@ func (b *Builder) App(l Launch) *mesos.TaskInfo {
 	setDefaultRetries(def, info)
 	listHostPorts(def, info, ports, l.Resources)
 	listPortAccess(def, info, 0, ports)
+	if def.GetLabels()[pb.MetricsLabel] != "" && !l.OneOff {
+		if target, err := definition.MetricsTarget(def, ports); err == nil { // Earlier versions haven't validated the label.
+			info.Labels = target.AddTo(info.Labels)
+		}
+	}
 	version.Require(info, l.AgentLevel)
 	return info
 }

@@ -1,6 +1,8 @@
 package task
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -46,6 +48,42 @@ func TestTaskGetsItsPlace(t *testing.T) {
 	expectVariables(t, second, map[string]string{"MESOS_TASK_ID": "t2", "M_HOST": "h2", "M_PORT0": "31002"})
 	if first.GetName() != "web.shop" || first.HealthCheck.GetTcp().GetPort() != 31001 {
 		t.Errorf("got %v", first)
+	}
+}
+
+func TestMetricsTarget(t *testing.T) {
+	const host = `"portDefinitions": [{"protocol": "udp"}, {"name": "web"}, {"name": "admin"}]`
+	const bridge = `"networks": [{"mode": "container/bridge"}], "container": {"docker": {"image": "a"}, "portMappings": [{"containerPort": 80, "hostPort": 0}]}`
+	for _, test := range []struct{ fields, label, want string }{
+		{host, "/metrics", "{/shop/web 31002 /metrics}"},
+		{host, ":admin/stats?format=prometheus", "{/shop/web 31003 /stats?format=prometheus}"},
+		{host, ":5051/state", "port 5051 may belong to another program"},
+		{host, ":db/metrics", "no TCP port 'db'"},
+		{`"portDefinitions": [{"port": 9100}], "requirePorts": true`, ":9100/", "{/shop/web 9100 /}"},
+		{`"portDefinitions": [{"protocol": "udp"}]`, "/metrics", "the app has no TCP port;"},
+		{bridge, "/metrics", "{/shop/web 80 /metrics}"},
+		{bridge, ":9100/metrics", "{/shop/web 9100 /metrics}"},
+		{bridge, ":65536/metrics", "a number from 1 to 65535"},
+		{bridge, "true", "expected a path"},
+		{bridge, "http://db/metrics", "expected a path"},
+		{bridge, "/two words", "expected a path"},
+		{bridge, "/%zz", "invalid escape sequence"},
+	} {
+		launch := Launch{Definition: define(t, test.fields+`, "labels": {"TROUPE_METRICS": "`+test.label+`"}`), Ports: []int32{31001, 31002, 31003}}
+		launch.Ports = launch.Ports[:len(definition.PortsOf(launch.Definition))]
+		target, found := pb.MetricsTargetOf(new(Builder).App(launch).Labels)
+		got := fmt.Sprint(target)
+		if !found {
+			_, err := definition.MetricsTarget(launch.Definition, launch.Ports)
+			got = fmt.Sprint(err)
+		}
+		if !strings.Contains(got, test.want) {
+			t.Errorf("%s with %s: got %s, want %s", test.label, test.fields, got, test.want)
+		}
+		launch.OneOff = true
+		if _, found := pb.MetricsTargetOf(new(Builder).App(launch).Labels); found {
+			t.Errorf("%s: a one-off command has a target", test.label)
+		}
 	}
 }
 
