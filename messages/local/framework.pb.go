@@ -46,7 +46,10 @@ type FrameworkConfig struct {
 	// elsewhere.
 	SchedulerConfig string `protobuf:"bytes,8,opt,name=scheduler_config,json=schedulerConfig" json:"scheduler_config,omitempty"`
 	// Receives FrameworkWaiting; optional.
-	WaitsPid      string `protobuf:"bytes,9,opt,name=waits_pid,json=waitsPid" json:"waits_pid,omitempty"`
+	WaitsPid string `protobuf:"bytes,9,opt,name=waits_pid,json=waitsPid" json:"waits_pid,omitempty"`
+	// The app and the task in which the scheduler runs; empty if it isn't an instance of an app.
+	AppId         string `protobuf:"bytes,10,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	TaskId        string `protobuf:"bytes,11,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +143,20 @@ func (x *FrameworkConfig) GetSchedulerConfig() string {
 func (x *FrameworkConfig) GetWaitsPid() string {
 	if x != nil {
 		return x.WaitsPid
+	}
+	return ""
+}
+
+func (x *FrameworkConfig) GetAppId() string {
+	if x != nil {
+		return x.AppId
+	}
+	return ""
+}
+
+func (x *FrameworkConfig) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
 	}
 	return ""
 }
@@ -826,7 +843,7 @@ var File_local_framework_proto protoreflect.FileDescriptor
 
 const file_local_framework_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x1breferences/references.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\"\x9c\x03\n" +
+	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x1breferences/references.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\"\xcc\x03\n" +
 	"\x0fFrameworkConfig\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12)\n" +
 	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12Q\n" +
@@ -838,7 +855,10 @@ const file_local_framework_proto_rawDesc = "" +
 	"\n" +
 	"report_pid\x18\a \x01(\tR\treportPid\x12)\n" +
 	"\x10scheduler_config\x18\b \x01(\tR\x0fschedulerConfig\x12\x1b\n" +
-	"\twaits_pid\x18\t \x01(\tR\bwaitsPid\"T\n" +
+	"\twaits_pid\x18\t \x01(\tR\bwaitsPid\x12\x15\n" +
+	"\x06app_id\x18\n" +
+	" \x01(\tR\x05appId\x12\x17\n" +
+	"\atask_id\x18\v \x01(\tR\x06taskId\"T\n" +
 	"\x10FrameworkWaiting\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1d\n" +
 	"\n" +

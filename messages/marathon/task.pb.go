@@ -852,6 +852,10 @@ type InstanceRecord struct {
 	Readiness *ReadinessCheckResult `protobuf:"bytes,10,opt,name=readiness" json:"readiness,omitempty"`
 	// Present until the ports of its domains have accepted connections: the last address that has refused one, if any.
 	ClosedPort *string `protobuf:"bytes,90,opt,name=closed_port,json=closedPort" json:"closed_port,omitempty"`
+	// Present until the scheduler in the task is ready, if a deployment waits for that: its last reason, if it has reported one.
+	SchedulerReason *string `protobuf:"bytes,91,opt,name=scheduler_reason,json=schedulerReason" json:"scheduler_reason,omitempty"`
+	// The number of the scheduler's failures that have been counted.
+	SchedulerFailures *uint32 `protobuf:"varint,92,opt,name=scheduler_failures,json=schedulerFailures" json:"scheduler_failures,omitempty"`
 	// Only for pods: one task per container. InstanceRecord.task then represents all of them and has the id of the
 	// instance.
 	Containers []*ContainerRecord `protobuf:"bytes,11,rep,name=containers" json:"containers,omitempty"`
@@ -996,6 +1000,20 @@ func (x *InstanceRecord) GetClosedPort() string {
 	return ""
 }
 
+func (x *InstanceRecord) GetSchedulerReason() string {
+	if x != nil && x.SchedulerReason != nil {
+		return *x.SchedulerReason
+	}
+	return ""
+}
+
+func (x *InstanceRecord) GetSchedulerFailures() uint32 {
+	if x != nil && x.SchedulerFailures != nil {
+		return *x.SchedulerFailures
+	}
+	return 0
+}
+
 func (x *InstanceRecord) GetContainers() []*ContainerRecord {
 	if x != nil {
 		return x.Containers
@@ -1101,6 +1119,51 @@ func (x *InstanceRecord) GetStopRequested() bool {
 	return false
 }
 
+// The scheduler in a task may have been silent for too long.
+type SchedulerReportDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SchedulerReportDue) Reset() {
+	*x = SchedulerReportDue{}
+	mi := &file_marathon_task_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SchedulerReportDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SchedulerReportDue) ProtoMessage() {}
+
+func (x *SchedulerReportDue) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_task_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SchedulerReportDue.ProtoReflect.Descriptor instead.
+func (*SchedulerReportDue) Descriptor() ([]byte, []int) {
+	return file_marathon_task_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SchedulerReportDue) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
 type Leaving struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How long the replacement has to run before it is ready; absent: it is ready when it runs.
@@ -1111,7 +1174,7 @@ type Leaving struct {
 
 func (x *Leaving) Reset() {
 	*x = Leaving{}
-	mi := &file_marathon_task_proto_msgTypes[10]
+	mi := &file_marathon_task_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1186,7 @@ func (x *Leaving) String() string {
 func (*Leaving) ProtoMessage() {}
 
 func (x *Leaving) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_task_proto_msgTypes[10]
+	mi := &file_marathon_task_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1199,7 @@ func (x *Leaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leaving.ProtoReflect.Descriptor instead.
 func (*Leaving) Descriptor() ([]byte, []int) {
-	return file_marathon_task_proto_rawDescGZIP(), []int{10}
+	return file_marathon_task_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Leaving) GetMinRunningTime() *durationpb.Duration {
@@ -1161,7 +1224,7 @@ type ContainerRecord struct {
 
 func (x *ContainerRecord) Reset() {
 	*x = ContainerRecord{}
-	mi := &file_marathon_task_proto_msgTypes[11]
+	mi := &file_marathon_task_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1236,7 @@ func (x *ContainerRecord) String() string {
 func (*ContainerRecord) ProtoMessage() {}
 
 func (x *ContainerRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_task_proto_msgTypes[11]
+	mi := &file_marathon_task_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1249,7 @@ func (x *ContainerRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerRecord.ProtoReflect.Descriptor instead.
 func (*ContainerRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_task_proto_rawDescGZIP(), []int{11}
+	return file_marathon_task_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ContainerRecord) GetName() string {
@@ -1248,7 +1311,7 @@ type ReleaseRecord struct {
 
 func (x *ReleaseRecord) Reset() {
 	*x = ReleaseRecord{}
-	mi := &file_marathon_task_proto_msgTypes[12]
+	mi := &file_marathon_task_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1323,7 @@ func (x *ReleaseRecord) String() string {
 func (*ReleaseRecord) ProtoMessage() {}
 
 func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_task_proto_msgTypes[12]
+	mi := &file_marathon_task_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1336,7 @@ func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_task_proto_rawDescGZIP(), []int{12}
+	return file_marathon_task_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReleaseRecord) GetInstanceId() string {
@@ -1322,7 +1385,7 @@ type LostRecord struct {
 
 func (x *LostRecord) Reset() {
 	*x = LostRecord{}
-	mi := &file_marathon_task_proto_msgTypes[13]
+	mi := &file_marathon_task_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1397,7 @@ func (x *LostRecord) String() string {
 func (*LostRecord) ProtoMessage() {}
 
 func (x *LostRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_task_proto_msgTypes[13]
+	mi := &file_marathon_task_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1410,7 @@ func (x *LostRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRecord.ProtoReflect.Descriptor instead.
 func (*LostRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_task_proto_rawDescGZIP(), []int{13}
+	return file_marathon_task_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LostRecord) GetTaskId() string {
@@ -1444,7 +1507,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
 	" \x01(\tR\vcontainerId\x12A\n" +
-	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xf0\b\n" +
+	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xca\t\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1460,7 +1523,9 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\treadiness\x18\n" +
 	" \x01(\v2%.troupe.marathon.ReadinessCheckResultR\treadiness\x12\x1f\n" +
 	"\vclosed_port\x18Z \x01(\tR\n" +
-	"closedPort\x12@\n" +
+	"closedPort\x12)\n" +
+	"\x10scheduler_reason\x18[ \x01(\tR\x0fschedulerReason\x12-\n" +
+	"\x12scheduler_failures\x18\\ \x01(\rR\x11schedulerFailures\x12@\n" +
 	"\n" +
 	"containers\x18\v \x03(\v2 .troupe.marathon.ContainerRecordR\n" +
 	"containers\x12\x1c\n" +
@@ -1481,7 +1546,9 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\x0estop_requested\x18K \x01(\bR\rstopRequested\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
-	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +
+	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"4\n" +
+	"\x12SchedulerReportDue\x12\x1e\n" +
+	"\atask_id\x18\x01 \x01(\tB\x05\xaa\x01\x02\b\x02R\x06taskId\"N\n" +
 	"\aLeaving\x12C\n" +
 	"\x10min_running_time\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\"\xc7\x01\n" +
 	"\x0fContainerRecord\x12\x12\n" +
@@ -1515,7 +1582,7 @@ func file_marathon_task_proto_rawDescGZIP() []byte {
 	return file_marathon_task_proto_rawDescData
 }
 
-var file_marathon_task_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_marathon_task_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_marathon_task_proto_goTypes = []any{
 	(*Task)(nil),                    // 0: troupe.marathon.Task
 	(*CheckResult)(nil),             // 1: troupe.marathon.CheckResult
@@ -1527,15 +1594,16 @@ var file_marathon_task_proto_goTypes = []any{
 	(*LastResponse)(nil),            // 7: troupe.marathon.LastResponse
 	(*TaskFailure)(nil),             // 8: troupe.marathon.TaskFailure
 	(*InstanceRecord)(nil),          // 9: troupe.marathon.InstanceRecord
-	(*Leaving)(nil),                 // 10: troupe.marathon.Leaving
-	(*ContainerRecord)(nil),         // 11: troupe.marathon.ContainerRecord
-	(*ReleaseRecord)(nil),           // 12: troupe.marathon.ReleaseRecord
-	(*LostRecord)(nil),              // 13: troupe.marathon.LostRecord
-	nil,                             // 14: troupe.marathon.InstanceRecord.HealthEntry
-	(*termination.Termination)(nil), // 15: troupe.termination.Termination
-	(*v1.Attribute)(nil),            // 16: mesos.v1.Attribute
-	(*v1.DomainInfo)(nil),           // 17: mesos.v1.DomainInfo
-	(*durationpb.Duration)(nil),     // 18: google.protobuf.Duration
+	(*SchedulerReportDue)(nil),      // 10: troupe.marathon.SchedulerReportDue
+	(*Leaving)(nil),                 // 11: troupe.marathon.Leaving
+	(*ContainerRecord)(nil),         // 12: troupe.marathon.ContainerRecord
+	(*ReleaseRecord)(nil),           // 13: troupe.marathon.ReleaseRecord
+	(*LostRecord)(nil),              // 14: troupe.marathon.LostRecord
+	nil,                             // 15: troupe.marathon.InstanceRecord.HealthEntry
+	(*termination.Termination)(nil), // 16: troupe.termination.Termination
+	(*v1.Attribute)(nil),            // 17: mesos.v1.Attribute
+	(*v1.DomainInfo)(nil),           // 18: mesos.v1.DomainInfo
+	(*durationpb.Duration)(nil),     // 19: google.protobuf.Duration
 }
 var file_marathon_task_proto_depIdxs = []int32{
 	4,  // 0: troupe.marathon.Task.ip_addresses:type_name -> troupe.marathon.IpAddress
@@ -1546,17 +1614,17 @@ var file_marathon_task_proto_depIdxs = []int32{
 	2,  // 5: troupe.marathon.CheckResult.tcp:type_name -> troupe.marathon.CheckStatus
 	2,  // 6: troupe.marathon.CheckResult.command:type_name -> troupe.marathon.CheckStatus
 	7,  // 7: troupe.marathon.ReadinessCheckResult.last_response:type_name -> troupe.marathon.LastResponse
-	15, // 8: troupe.marathon.TaskFailure.termination:type_name -> troupe.termination.Termination
+	16, // 8: troupe.marathon.TaskFailure.termination:type_name -> troupe.termination.Termination
 	0,  // 9: troupe.marathon.InstanceRecord.task:type_name -> troupe.marathon.Task
-	16, // 10: troupe.marathon.InstanceRecord.attributes:type_name -> mesos.v1.Attribute
-	17, // 11: troupe.marathon.InstanceRecord.domain:type_name -> mesos.v1.DomainInfo
-	14, // 12: troupe.marathon.InstanceRecord.health:type_name -> troupe.marathon.InstanceRecord.HealthEntry
+	17, // 10: troupe.marathon.InstanceRecord.attributes:type_name -> mesos.v1.Attribute
+	18, // 11: troupe.marathon.InstanceRecord.domain:type_name -> mesos.v1.DomainInfo
+	15, // 12: troupe.marathon.InstanceRecord.health:type_name -> troupe.marathon.InstanceRecord.HealthEntry
 	6,  // 13: troupe.marathon.InstanceRecord.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	11, // 14: troupe.marathon.InstanceRecord.containers:type_name -> troupe.marathon.ContainerRecord
-	10, // 15: troupe.marathon.InstanceRecord.leaving:type_name -> troupe.marathon.Leaving
-	18, // 16: troupe.marathon.InstanceRecord.min_running_time:type_name -> google.protobuf.Duration
-	18, // 17: troupe.marathon.Leaving.min_running_time:type_name -> google.protobuf.Duration
-	15, // 18: troupe.marathon.ContainerRecord.termination:type_name -> troupe.termination.Termination
+	12, // 14: troupe.marathon.InstanceRecord.containers:type_name -> troupe.marathon.ContainerRecord
+	11, // 15: troupe.marathon.InstanceRecord.leaving:type_name -> troupe.marathon.Leaving
+	19, // 16: troupe.marathon.InstanceRecord.min_running_time:type_name -> google.protobuf.Duration
+	19, // 17: troupe.marathon.Leaving.min_running_time:type_name -> google.protobuf.Duration
+	16, // 18: troupe.marathon.ContainerRecord.termination:type_name -> troupe.termination.Termination
 	5,  // 19: troupe.marathon.InstanceRecord.HealthEntry.value:type_name -> troupe.marathon.HealthCheckResult
 	20, // [20:20] is the sub-list for method output_type
 	20, // [20:20] is the sub-list for method input_type
@@ -1576,7 +1644,7 @@ func file_marathon_task_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_task_proto_rawDesc), len(file_marathon_task_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -164,7 +164,9 @@ type Definition struct {
 	// Absolute paths of the host to which its tasks write. Snapshots contain them, on the hosts where the framework's tasks mount them.
 	HostPaths []string `protobuf:"bytes,23,rep,name=host_paths,json=hostPaths" json:"host_paths,omitempty"`
 	// The steps of a change that other servers take. Only a service can publish them.
-	Steps         []*Step `protobuf:"bytes,30,rep,name=steps" json:"steps,omitempty"`
+	Steps []*Step `protobuf:"bytes,30,rep,name=steps" json:"steps,omitempty"`
+	// Its tasks are schedulers. When a service withdraws this, the master removes the frameworks that name the ID in OwnerLabel.
+	Scheduler     bool `protobuf:"varint,31,opt,name=scheduler" json:"scheduler,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -295,6 +297,13 @@ func (x *Definition) GetSteps() []*Step {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *Definition) GetScheduler() bool {
+	if x != nil {
+		return x.Scheduler
+	}
+	return false
 }
 
 // One version of all apps, jobs and secrets of a group. Its parts are prepared on several servers, and take effect when it is committed.
@@ -970,7 +979,7 @@ var File_references_references_proto protoreflect.FileDescriptor
 
 const file_references_references_proto_rawDesc = "" +
 	"\n" +
-	"\x1breferences/references.proto\x12\x11troupe.references\"\x85\x04\n" +
+	"\x1breferences/references.proto\x12\x11troupe.references\"\xa3\x04\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
@@ -988,7 +997,8 @@ const file_references_references_proto_rawDesc = "" +
 	"\rcached_images\x18\x16 \x03(\tR\fcachedImages\x12\x1d\n" +
 	"\n" +
 	"host_paths\x18\x17 \x03(\tR\thostPaths\x12-\n" +
-	"\x05steps\x18\x1e \x03(\v2\x17.troupe.references.StepR\x05steps\"R\n" +
+	"\x05steps\x18\x1e \x03(\v2\x17.troupe.references.StepR\x05steps\x12\x1c\n" +
+	"\tscheduler\x18\x1f \x01(\bR\tscheduler\"R\n" +
 	"\bRevision\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x1c\n" +

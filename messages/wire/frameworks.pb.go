@@ -158,7 +158,9 @@ type ReportTroubles struct {
 	// It doesn't decrease during a subscription, so that the master can ignore a delayed report.
 	Revision *uint64 `protobuf:"varint,3,opt,name=revision" json:"revision,omitempty"`
 	// The scheduler reports no problems itself, so the master keeps reporting its failed tasks.
-	OnlyStore     *bool `protobuf:"varint,4,opt,name=only_store,json=onlyStore" json:"only_store,omitempty"`
+	OnlyStore *bool `protobuf:"varint,4,opt,name=only_store,json=onlyStore" json:"only_store,omitempty"`
+	// Only from a scheduler that is an instance of an app.
+	Readiness     *SchedulerReadiness `protobuf:"bytes,5,opt,name=readiness" json:"readiness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +223,84 @@ func (x *ReportTroubles) GetOnlyStore() bool {
 	return false
 }
 
+func (x *ReportTroubles) GetReadiness() *SchedulerReadiness {
+	if x != nil {
+		return x.Readiness
+	}
+	return nil
+}
+
+// Whether the task in which a scheduler runs is ready. The master passes it on to that task's framework, in the data of a status.
+type SchedulerReadiness struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	TaskId *string                `protobuf:"bytes,1,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	// Why the task isn't ready; empty if it is.
+	Reason *string `protobuf:"bytes,2,opt,name=reason" json:"reason,omitempty"`
+	// The number of failed attempts to become ready, and the cause of the last one.
+	Failures      *uint32 `protobuf:"varint,3,opt,name=failures" json:"failures,omitempty"`
+	LastFailure   *string `protobuf:"bytes,4,opt,name=last_failure,json=lastFailure" json:"last_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SchedulerReadiness) Reset() {
+	*x = SchedulerReadiness{}
+	mi := &file_wire_frameworks_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SchedulerReadiness) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SchedulerReadiness) ProtoMessage() {}
+
+func (x *SchedulerReadiness) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_frameworks_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SchedulerReadiness.ProtoReflect.Descriptor instead.
+func (*SchedulerReadiness) Descriptor() ([]byte, []int) {
+	return file_wire_frameworks_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SchedulerReadiness) GetTaskId() string {
+	if x != nil && x.TaskId != nil {
+		return *x.TaskId
+	}
+	return ""
+}
+
+func (x *SchedulerReadiness) GetReason() string {
+	if x != nil && x.Reason != nil {
+		return *x.Reason
+	}
+	return ""
+}
+
+func (x *SchedulerReadiness) GetFailures() uint32 {
+	if x != nil && x.Failures != nil {
+		return *x.Failures
+	}
+	return 0
+}
+
+func (x *SchedulerReadiness) GetLastFailure() string {
+	if x != nil && x.LastFailure != nil {
+		return *x.LastFailure
+	}
+	return ""
+}
+
 // Replaces the references of a framework in some groups. Response: ReferencesPublished, after they are durable. Over HTTP:
 // POST /instances.
 type PublishReferences struct {
@@ -237,7 +317,7 @@ type PublishReferences struct {
 
 func (x *PublishReferences) Reset() {
 	*x = PublishReferences{}
-	mi := &file_wire_frameworks_proto_msgTypes[3]
+	mi := &file_wire_frameworks_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -249,7 +329,7 @@ func (x *PublishReferences) String() string {
 func (*PublishReferences) ProtoMessage() {}
 
 func (x *PublishReferences) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_frameworks_proto_msgTypes[3]
+	mi := &file_wire_frameworks_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -262,7 +342,7 @@ func (x *PublishReferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishReferences.ProtoReflect.Descriptor instead.
 func (*PublishReferences) Descriptor() ([]byte, []int) {
-	return file_wire_frameworks_proto_rawDescGZIP(), []int{3}
+	return file_wire_frameworks_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PublishReferences) GetFrameworkId() string {
@@ -308,7 +388,7 @@ type ReferencesPublished struct {
 
 func (x *ReferencesPublished) Reset() {
 	*x = ReferencesPublished{}
-	mi := &file_wire_frameworks_proto_msgTypes[4]
+	mi := &file_wire_frameworks_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +400,7 @@ func (x *ReferencesPublished) String() string {
 func (*ReferencesPublished) ProtoMessage() {}
 
 func (x *ReferencesPublished) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_frameworks_proto_msgTypes[4]
+	mi := &file_wire_frameworks_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +413,7 @@ func (x *ReferencesPublished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReferencesPublished.ProtoReflect.Descriptor instead.
 func (*ReferencesPublished) Descriptor() ([]byte, []int) {
-	return file_wire_frameworks_proto_rawDescGZIP(), []int{4}
+	return file_wire_frameworks_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReferencesPublished) GetRevision() uint64 {
@@ -381,7 +461,7 @@ type WatchRevisions struct {
 
 func (x *WatchRevisions) Reset() {
 	*x = WatchRevisions{}
-	mi := &file_wire_frameworks_proto_msgTypes[5]
+	mi := &file_wire_frameworks_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +473,7 @@ func (x *WatchRevisions) String() string {
 func (*WatchRevisions) ProtoMessage() {}
 
 func (x *WatchRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_frameworks_proto_msgTypes[5]
+	mi := &file_wire_frameworks_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +486,7 @@ func (x *WatchRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRevisions.ProtoReflect.Descriptor instead.
 func (*WatchRevisions) Descriptor() ([]byte, []int) {
-	return file_wire_frameworks_proto_rawDescGZIP(), []int{5}
+	return file_wire_frameworks_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WatchRevisions) GetFrameworkId() string {
@@ -450,7 +530,7 @@ type RevisionsChanged struct {
 
 func (x *RevisionsChanged) Reset() {
 	*x = RevisionsChanged{}
-	mi := &file_wire_frameworks_proto_msgTypes[6]
+	mi := &file_wire_frameworks_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -462,7 +542,7 @@ func (x *RevisionsChanged) String() string {
 func (*RevisionsChanged) ProtoMessage() {}
 
 func (x *RevisionsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_frameworks_proto_msgTypes[6]
+	mi := &file_wire_frameworks_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,7 +555,7 @@ func (x *RevisionsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionsChanged.ProtoReflect.Descriptor instead.
 func (*RevisionsChanged) Descriptor() ([]byte, []int) {
-	return file_wire_frameworks_proto_rawDescGZIP(), []int{6}
+	return file_wire_frameworks_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RevisionsChanged) GetSequence() uint64 {
@@ -516,13 +596,19 @@ const file_wire_frameworks_proto_rawDesc = "" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\";\n" +
 	"\vResubscribe\x12,\n" +
-	"\x04call\x18\x01 \x02(\v2\x18.mesos.v1.scheduler.CallR\x04call\"\xba\x01\n" +
+	"\x04call\x18\x01 \x02(\v2\x18.mesos.v1.scheduler.CallR\x04call\"\xf9\x01\n" +
 	"\x0eReportTroubles\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x123\n" +
 	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
-	"only_store\x18\x04 \x01(\bR\tonlyStore\"\xa0\x01\n" +
+	"only_store\x18\x04 \x01(\bR\tonlyStore\x12=\n" +
+	"\treadiness\x18\x05 \x01(\v2\x1f.troupe.wire.SchedulerReadinessR\treadiness\"\x84\x01\n" +
+	"\x12SchedulerReadiness\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
+	"\bfailures\x18\x03 \x01(\rR\bfailures\x12!\n" +
+	"\flast_failure\x18\x04 \x01(\tR\vlastFailure\"\xa0\x01\n" +
 	"\x11PublishReferences\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x120\n" +
@@ -556,36 +642,38 @@ func file_wire_frameworks_proto_rawDescGZIP() []byte {
 	return file_wire_frameworks_proto_rawDescData
 }
 
-var file_wire_frameworks_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_wire_frameworks_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_wire_frameworks_proto_goTypes = []any{
 	(*SchedulerCallRefused)(nil), // 0: troupe.wire.SchedulerCallRefused
 	(*Resubscribe)(nil),          // 1: troupe.wire.Resubscribe
 	(*ReportTroubles)(nil),       // 2: troupe.wire.ReportTroubles
-	(*PublishReferences)(nil),    // 3: troupe.wire.PublishReferences
-	(*ReferencesPublished)(nil),  // 4: troupe.wire.ReferencesPublished
-	(*WatchRevisions)(nil),       // 5: troupe.wire.WatchRevisions
-	(*RevisionsChanged)(nil),     // 6: troupe.wire.RevisionsChanged
-	(scheduler.Call_Type)(0),     // 7: mesos.v1.scheduler.Call.Type
-	(*scheduler.Call)(nil),       // 8: mesos.v1.scheduler.Call
-	(*v1.FrameworkID)(nil),       // 9: mesos.v1.FrameworkID
-	(*trouble.Trouble)(nil),      // 10: troupe.trouble.Trouble
-	(*references.Group)(nil),     // 11: troupe.references.Group
-	(*references.Step)(nil),      // 12: troupe.references.Step
-	(*references.Project)(nil),   // 13: troupe.references.Project
+	(*SchedulerReadiness)(nil),   // 3: troupe.wire.SchedulerReadiness
+	(*PublishReferences)(nil),    // 4: troupe.wire.PublishReferences
+	(*ReferencesPublished)(nil),  // 5: troupe.wire.ReferencesPublished
+	(*WatchRevisions)(nil),       // 6: troupe.wire.WatchRevisions
+	(*RevisionsChanged)(nil),     // 7: troupe.wire.RevisionsChanged
+	(scheduler.Call_Type)(0),     // 8: mesos.v1.scheduler.Call.Type
+	(*scheduler.Call)(nil),       // 9: mesos.v1.scheduler.Call
+	(*v1.FrameworkID)(nil),       // 10: mesos.v1.FrameworkID
+	(*trouble.Trouble)(nil),      // 11: troupe.trouble.Trouble
+	(*references.Group)(nil),     // 12: troupe.references.Group
+	(*references.Step)(nil),      // 13: troupe.references.Step
+	(*references.Project)(nil),   // 14: troupe.references.Project
 }
 var file_wire_frameworks_proto_depIdxs = []int32{
-	7,  // 0: troupe.wire.SchedulerCallRefused.type:type_name -> mesos.v1.scheduler.Call.Type
-	8,  // 1: troupe.wire.Resubscribe.call:type_name -> mesos.v1.scheduler.Call
-	9,  // 2: troupe.wire.ReportTroubles.framework_id:type_name -> mesos.v1.FrameworkID
-	10, // 3: troupe.wire.ReportTroubles.troubles:type_name -> troupe.trouble.Trouble
-	11, // 4: troupe.wire.PublishReferences.groups:type_name -> troupe.references.Group
-	12, // 5: troupe.wire.WatchRevisions.taken:type_name -> troupe.references.Step
-	13, // 6: troupe.wire.RevisionsChanged.projects:type_name -> troupe.references.Project
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	8,  // 0: troupe.wire.SchedulerCallRefused.type:type_name -> mesos.v1.scheduler.Call.Type
+	9,  // 1: troupe.wire.Resubscribe.call:type_name -> mesos.v1.scheduler.Call
+	10, // 2: troupe.wire.ReportTroubles.framework_id:type_name -> mesos.v1.FrameworkID
+	11, // 3: troupe.wire.ReportTroubles.troubles:type_name -> troupe.trouble.Trouble
+	3,  // 4: troupe.wire.ReportTroubles.readiness:type_name -> troupe.wire.SchedulerReadiness
+	12, // 5: troupe.wire.PublishReferences.groups:type_name -> troupe.references.Group
+	13, // 6: troupe.wire.WatchRevisions.taken:type_name -> troupe.references.Step
+	14, // 7: troupe.wire.RevisionsChanged.projects:type_name -> troupe.references.Project
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_wire_frameworks_proto_init() }
@@ -599,7 +687,7 @@ func file_wire_frameworks_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_frameworks_proto_rawDesc), len(file_wire_frameworks_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
