@@ -268,7 +268,9 @@ type Run struct {
 	// Time since which the run has been unreachable, in milliseconds since 1970; 0: it is reachable.
 	Unreachable int64 `protobuf:"varint,13,opt,name=unreachable" json:"unreachable,omitempty"`
 	// Unset if the cause is unknown, or an earlier version has recorded the end.
-	Termination   *termination.Termination `protobuf:"bytes,14,opt,name=termination" json:"termination,omitempty"`
+	Termination *termination.Termination `protobuf:"bytes,14,opt,name=termination" json:"termination,omitempty"`
+	// The name that users see for the host; empty if it is `host`.
+	HostName      string `protobuf:"bytes,15,opt,name=host_name,json=hostName" json:"host_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -401,6 +403,13 @@ func (x *Run) GetTermination() *termination.Termination {
 	return nil
 }
 
+func (x *Run) GetHostName() string {
+	if x != nil {
+		return x.HostName
+	}
+	return ""
+}
+
 // Records that jobs were imported from the data of Chronos in ZooKeeper. They are imported only once, because some may
 // have been deleted since.
 type Takeover struct {
@@ -477,7 +486,7 @@ const file_chronos_record_proto_rawDesc = "" +
 	"\aattempt\x18\x03 \x01(\x05R\aattempt\x12\x1c\n" +
 	"\targuments\x18\x04 \x01(\tR\targuments\x12\x17\n" +
 	"\aby_hand\x18\x05 \x01(\bR\x06byHand\x12\x12\n" +
-	"\x04vain\x18\x06 \x01(\x05R\x04vain\"\xa6\x03\n" +
+	"\x04vain\x18\x06 \x01(\x05R\x04vain\"\xc3\x03\n" +
 	"\x03Run\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
 	"\x04wish\x18\x02 \x01(\v2\x14.troupe.chronos.WishR\x04wish\x12\x19\n" +
@@ -493,7 +502,8 @@ const file_chronos_record_proto_rawDesc = "" +
 	"\x06missed\x18\v \x01(\x03R\x06missed\x12\x1c\n" +
 	"\tprocessed\x18\f \x01(\x03R\tprocessed\x12 \n" +
 	"\vunreachable\x18\r \x01(\x03R\vunreachable\x12A\n" +
-	"\vtermination\x18\x0e \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\x1a\n" +
+	"\vtermination\x18\x0e \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\x12\x1b\n" +
+	"\thost_name\x18\x0f \x01(\tR\bhostName\"\x1a\n" +
 	"\bTakeover\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\x03R\x02atB@Z9github.com/troupe-project/troupe/messages/chronos;chronos\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 

@@ -22,6 +22,13 @@ const (
 	RestrictedLabel = "troupe.restricted"
 )
 
+// These labels contain the absolute paths of the files to which such a task redirects its output. The agent serves the files as
+// output_file and error_file in the sandbox.
+const (
+	OutputFileLabel = "troupe.output_file"
+	ErrorFileLabel  = "troupe.error_file"
+)
+
 const (
 	// StopAfter is the time without a master after which an agent stops the tasks, with StopGrace before SIGKILL.
 	StopAfter, StopGrace = time.Minute, 10 * time.Second
@@ -42,6 +49,17 @@ func Submitter(labels *mesos.Labels) string { return valueOf(labels, SubmitterLa
 
 // IsRestricted reports whether the labels are those of a restricted task.
 func IsRestricted(labels *mesos.Labels) bool { return valueOf(labels, RestrictedLabel) != "" }
+
+// OutputLabels contains the labels of redirected output by the names of its files in the sandbox.
+var OutputLabels = map[string]string{"output_file": OutputFileLabel, "error_file": ErrorFileLabel}
+
+// OutputFile returns the path on the host for a name in OutputLabels; empty if the task has no such file.
+func OutputFile(labels *mesos.Labels, name string) string {
+	if Submitter(labels) == "" || OutputLabels[name] == "" {
+		return ""
+	}
+	return valueOf(labels, OutputLabels[name])
+}
 
 func valueOf(labels *mesos.Labels, key string) string {
 	for _, label := range labels.GetLabels() {

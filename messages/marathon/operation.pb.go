@@ -675,11 +675,13 @@ type StartOperation struct {
 	// Only checks the request, also for deployments that are in the way of its later parts. The response has no operation.
 	DryRun bool `protobuf:"varint,31,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
 	// For STOP: the text that visitors of the apps' domains get, until an instance is ready again.
-	Message       string                  `protobuf:"bytes,40,opt,name=message" json:"message,omitempty"`
-	Caller        *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
-	Acceptance    *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Message string `protobuf:"bytes,40,opt,name=message" json:"message,omitempty"`
+	// For CHANGE: the secrets of `changes` that no agent could get. A definition may keep such a reference, but not add one.
+	MissingSecrets []string                `protobuf:"bytes,45,rep,name=missing_secrets,json=missingSecrets" json:"missing_secrets,omitempty"`
+	Caller         *local.Caller           `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Acceptance     *consequence.Acceptance `protobuf:"bytes,101,opt,name=acceptance" json:"acceptance,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StartOperation) Reset() {
@@ -843,6 +845,13 @@ func (x *StartOperation) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *StartOperation) GetMissingSecrets() []string {
+	if x != nil {
+		return x.MissingSecrets
+	}
+	return nil
 }
 
 func (x *StartOperation) GetCaller() *local.Caller {
@@ -2077,7 +2086,7 @@ var File_marathon_operation_proto protoreflect.FileDescriptor
 
 const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\x1a\x1breferences/references.proto\"\xa5\a\n" +
+	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1dconsequence/consequence.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\x1a\x1breferences/references.proto\"\xce\a\n" +
 	"\x0eStartOperation\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.troupe.marathon.StartOperation.KindR\x04kind\x124\n" +
 	"\achanges\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x16\n" +
@@ -2100,7 +2109,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\brevision\x18\x14 \x01(\v2 .troupe.marathon.RevisionRequestR\brevision\x124\n" +
 	"\x05steps\x18\x1e \x03(\v2\x1e.troupe.marathon.OperationStepR\x05steps\x12\x17\n" +
 	"\adry_run\x18\x1f \x01(\bR\x06dryRun\x12\x18\n" +
-	"\amessage\x18( \x01(\tR\amessage\x12,\n" +
+	"\amessage\x18( \x01(\tR\amessage\x12'\n" +
+	"\x0fmissing_secrets\x18- \x03(\tR\x0emissingSecrets\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12>\n" +
 	"\n" +
 	"acceptance\x18e \x01(\v2\x1e.troupe.consequence.AcceptanceR\n" +

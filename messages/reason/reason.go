@@ -42,6 +42,7 @@ const (
 	Reactivate     = "reactivate"      // AGENT
 	EndMaintenance = "end-maintenance" // HOST
 	SetSecret      = "set-secret"      // SECRET
+	RestoreSecret  = "restore-secret"  // SECRET
 	TestReceiver   = "test-receiver"   // RECEIVER
 	CreateSnapshot = "create-snapshot" // [VOLUME]
 	ListSnapshots  = "list-snapshots"  // [VOLUME]
@@ -77,7 +78,7 @@ var commands = map[string]string{
 	SetSecret: "secret set", TestReceiver: "alert test", CreateSnapshot: "snapshot create", ListSnapshots: "snapshot list",
 	ListGrants: "access list", AskMaster: "trouble --master", RestartPulling: "app restart --pull", CheckSnapshots: "snapshot check",
 	PruneSnapshots: "snapshot prune", ListFrameworks: "frameworks", ListImages: "image list", ListJobs: "job list", ListMasters: "masters",
-	ListQuotas: "quota", ListTasks: "tasks", ListTokens: "token list",
+	ListQuotas: "quota", ListTasks: "tasks", ListTokens: "token list", RestoreSecret: "secret rollback",
 }
 
 // Actions returns all actions, sorted.

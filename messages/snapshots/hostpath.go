@@ -32,11 +32,11 @@ func (s *Snapshot) Gaps(settings *Settings, isSaved func(path string) bool) (gap
 	isCovered := func(path string) bool { return IsWithin(path, settings.GetSkippedPaths()...) || isSaved(path) }
 	if omitted := slices.DeleteFunc(slices.Clone(s.Omitted), isCovered); len(omitted) > 0 {
 		gaps = append(gaps, "the snapshot of "+s.Volume+" lacks the other file systems at "+strings.Join(omitted, ", ")+
-			"; mount each of them in the app by its own path, or name it in --skip_path of `troupe snapshot setup`")
+			"; mount each of them in the app by its own path, or name it in `troupe snapshot setup --skip_path`")
 	}
 	if s.LiveReason != "" && !IsWithin(s.Path, settings.GetLivePaths()...) {
 		gaps = append(gaps, "the snapshot of "+s.Volume+" was read while its tasks ran, so a database can't be restored from it: "+s.LiveReason+
-			". If the path has no database, name it in --live_path of `troupe snapshot setup`")
+			". If the path has no database, name it in `troupe snapshot setup --live_path`")
 	}
 	return gaps
 }

@@ -477,7 +477,9 @@ type RestoredVolume struct {
 	Snapshot string `protobuf:"bytes,2,opt,name=snapshot" json:"snapshot,omitempty"`
 	Size     int64  `protobuf:"varint,3,opt,name=size" json:"size,omitempty"`
 	// The new generation, as NAME@GENERATION.
-	Generation    string `protobuf:"bytes,4,opt,name=generation" json:"generation,omitempty"`
+	Generation string `protobuf:"bytes,4,opt,name=generation" json:"generation,omitempty"`
+	// The requested host; empty: its present one.
+	Host          string `protobuf:"bytes,5,opt,name=host" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -540,14 +542,23 @@ func (x *RestoredVolume) GetGeneration() string {
 	return ""
 }
 
+func (x *RestoredVolume) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 // The body of POST /snapshots/replace, which starts a VolumeRestore. Response: Outcome.
 type ReplaceVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID of a snapshot, which is restored to its own volume.
 	Id string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	// One of these is required if its apps have other volumes. With `together`, these return to the same moment.
-	Together      bool `protobuf:"varint,2,opt,name=together" json:"together,omitempty"`
-	Alone         bool `protobuf:"varint,3,opt,name=alone" json:"alone,omitempty"`
+	Together bool `protobuf:"varint,2,opt,name=together" json:"together,omitempty"`
+	Alone    bool `protobuf:"varint,3,opt,name=alone" json:"alone,omitempty"`
+	// The host on which the apps continue; empty: the present host of each volume, if that is available.
+	Host          string `protobuf:"bytes,4,opt,name=host" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -601,6 +612,13 @@ func (x *ReplaceVolumes) GetAlone() bool {
 		return x.Alone
 	}
 	return false
+}
+
+func (x *ReplaceVolumes) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
 }
 
 type FailingJob struct {
@@ -3368,18 +3386,20 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\avolumes\x18\x03 \x03(\v2 .troupe.snapshots.RestoredVolumeR\avolumes\x12\x14\n" +
 	"\x05ended\x18\x04 \x01(\x03R\x05ended\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1a\n" +
-	"\bprogress\x18\x06 \x01(\tR\bprogress\"t\n" +
+	"\bprogress\x18\x06 \x01(\tR\bprogress\"\x88\x01\n" +
 	"\x0eRestoredVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\tR\bsnapshot\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\tR\n" +
-	"generation\"R\n" +
+	"generation\x12\x12\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\"f\n" +
 	"\x0eReplaceVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\btogether\x18\x02 \x01(\bR\btogether\x12\x14\n" +
-	"\x05alone\x18\x03 \x01(\bR\x05alone\"R\n" +
+	"\x05alone\x18\x03 \x01(\bR\x05alone\x12\x12\n" +
+	"\x04host\x18\x04 \x01(\tR\x04host\"R\n" +
 	"\n" +
 	"FailingJob\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x14\n" +

@@ -15,11 +15,14 @@ import {servicesOf} from './services.js';
 /** @param {string} title @param {string} hash @returns {Target} */
 const page = (title, hash) => ({title, href: ofCluster(hash)});
 
-/** @param {string} id @returns {Target} */
-const app = (id) => ({title: `Open app ${id}`, href: `#/apps${escaped(id)}`, service: 'marathon'});
+/** @type {Target} */
+const apps = {title: 'Open apps', href: '#/apps', service: 'marathon'};
 
-/** @param {string} id @returns {Target} */
-const group = (id) => ({title: `Open group ${id}`, href: `#/group${escaped(id)}`, service: 'marathon'});
+/** @param {string} [id] @returns {Target} */
+const app = (id) => id ? {title: `Open app ${id}`, href: `#/apps${escaped(id)}`, service: 'marathon'} : apps;
+
+/** @param {string} [id] @returns {Target} */
+const group = (id) => id ? {title: `Open group ${id}`, href: `#/group${escaped(id)}`, service: 'marathon'} : apps;
 
 /** @param {string} name @returns {Target} */
 const job = (name) => ({title: `Open job ${name}`, href: to('jobs', name), service: 'chronos'});
@@ -27,8 +30,11 @@ const job = (name) => ({title: `Open job ${name}`, href: to('jobs', name), servi
 /** @param {string} id */
 const batchJob = (id) => page(`Open batch job ${id}`, to('batch', id));
 
-/** Host paths have no page of their own. @param {string} [name] */
-const volume = (name) => name?.startsWith('/') ? page(`Open volume ${name}`, `#/volumes${escaped(name)}`) : page('Open volumes', '#/volumes');
+/** Host paths have no page of their own. @param {string} [id] of a volume, or of one of its generations */
+function volume(id = '') {
+  const [name] = id.split('@');
+  return name.startsWith('/') ? page(`Open volume ${name}`, `#/volumes${escaped(name)}`) : page('Open volumes', '#/volumes');
+}
 
 /** @param {string} name of a host, or the ID of its agent */
 function host(name) {
@@ -58,10 +64,12 @@ const targets = {
   'show-batch': batchJob, 'batch-logs': batchJob, 'retry-batch': batchJob,
   'mark-gone': host, 'reactivate': host,
   'create-snapshot': volume, 'check-snapshots': volume, 'prune-snapshots': volume, 'list-snapshots': volume,
+  'show-volume': volume, 'list-apps': () => apps, 'list-batch': () => page('Open batch jobs', '#/batch'),
   'list-volumes': () => ({title: 'Open volumes', href: '#/volumes', service: 'marathon'}),
   'list-jobs': () => ({title: 'Open jobs', href: '#/jobs', service: 'chronos'}),
   'ask-master': (address) => ({title: `Open master ${address}`, href: /^[\w.:[\]-]+:\d+/.exec(address)?.[0].replace(/.+/, '//$&/')}),
   'set-secret': () => page('Open secrets', '#/secrets'),
+  'restore-secret': () => page('Open secrets', '#/secrets'),
   'test-receiver': () => page('Open alerts', '#/alerts'),
   'end-maintenance': () => page('Open maintenance', '#/maintenance'),
   'list-windows': () => page('Open maintenance', '#/maintenance'),
