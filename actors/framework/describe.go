@@ -233,10 +233,6 @@ func Fill(offer *mesos.Offer, tasks []*mesos.TaskInfo) (taken, left []*mesos.Tas
 // SandboxURL returns the URL of a file in the sandbox of a command task launched on this offer.
 func SandboxURL(offer *mesos.Offer, framework *mesos.FrameworkID, taskID, file string) string {
 	address := offer.GetUrl().GetAddress()
-	host := address.GetIp()
-	if strings.Contains(host, ":") {
-		host = "[" + host + "]"
-	}
 	path := fmt.Sprintf("/framework/%s/executor/%s/latest/%s", framework.GetValue(), taskID, file)
-	return fmt.Sprintf("http://%s:%d/files/download?path=%s", host, address.GetPort(), url.QueryEscape(path))
+	return fmt.Sprintf("http://%s/files/download?path=%s", routing.JoinHostPort(address.GetIp(), address.GetPort()), url.QueryEscape(path))
 }

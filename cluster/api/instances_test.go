@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -127,17 +128,17 @@ func TestInstanceOnRevokedHost(t *testing.T) {
 	}
 }
 
-// Marathon learns which web ports the firewalls of registered agents close.
+// Marathon learns which ports the firewalls of registered agents close.
 func TestFirewallsForMarathon(t *testing.T) {
 	node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return nil, nil })
 	m := NewMaster(MasterConfig{Messenger: node.Messenger(), Actor: actors.PID{Name: "master", Address: apitest.Address}, Build: goldenBuild})
 	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: sightFacts()})
 	agent := proto.CloneOf(m.view.Agents(nil)[0].Fact)
-	agent.Host = &routing.HostReport{Machine: "edge", ClosedWebPorts: []uint32{443}}
+	agent.Host = &routing.HostReport{Machine: "edge", ClosedWebPorts: []uint32{443}, ClosedRanges: resources.Ranges{{Begin: 81, End: 999}}.Proto()}
 	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Agent{Agent: agent}}}})
 	for framework, want := range map[string]bool{"marathon": true, "chronos": false} {
 		body := bodyOf(t, request(m, http.MethodPost, "/instances", `{"versions":{"framework":"`+framework+`"}}`, "Content-Type", "application/json"))
-		if strings.Contains(string(body), `"firewalls":[{"host":"edge","closed_ports":[443]}]`) != want {
+		if strings.Contains(string(body), `"firewalls":[{"host":"edge","closed_ports":[443],"closed_ranges":{"range":[{"begin":81,"end":999}]}}]`) != want {
 			t.Errorf("%s gets %s", framework, body)
 		}
 	}

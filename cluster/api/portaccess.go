@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/porttable"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -114,25 +115,29 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 	return found
 }
 
-// firewalls returns the web ports that are closed on the hosts of registered agents. Several agents can report the same name, such as
+// firewalls returns the ports that are closed on the hosts of registered agents. Several agents can report the same name, such as
 // localhost. A port then counts as closed only if all of them report it.
 func (m *Master) firewalls() (all []*local.HostFirewall) {
-	closed := map[string][]int32{}
+	byName := map[string]*local.HostFirewall{}
 	for id, host := range m.view.HostReports() {
 		if host.Machine == "" {
 			continue
 		}
 		name := routing.HostName(m.view.AgentInfo(id).GetAttributes(), host.Machine)
-		others, isShared := closed[name]
-		closed[name] = nil
+		other, own := byName[name], &local.HostFirewall{Host: name, ClosedRanges: host.ClosedRanges}
 		for _, port := range host.ClosedWebPorts {
-			if !isShared || slices.Contains(others, int32(port)) {
-				closed[name] = append(closed[name], int32(port))
+			if other == nil || slices.Contains(other.ClosedPorts, int32(port)) {
+				own.ClosedPorts = append(own.ClosedPorts, int32(port))
 			}
 		}
+		if byName[name] = own; other != nil {
+			closed := resources.RangesFromProto(own.ClosedRanges)
+			onlyHere := closed.Subtract(resources.RangesFromProto(other.ClosedRanges))
+			own.ClosedRanges = closed.Subtract(onlyHere).Proto()
+		}
 	}
-	for _, machine := range slices.Sorted(maps.Keys(closed)) {
-		all = append(all, &local.HostFirewall{Host: machine, ClosedPorts: closed[machine]})
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		all = append(all, byName[name])
 	}
 	return all
 }

@@ -226,8 +226,8 @@ func (g *Guard) readHost() error {
 		return fmt.Errorf("read the addresses of the host: %w", err)
 	}
 	current.hasFirewall, err = firewall.RejectsIncoming()
-	if closed, err := firewall.ClosedPorts(current.entrances, balancerPorts("/proc/net/tcp", "/proc/net/tcp6")...); err == nil {
-		current.closedWebPorts = closed
+	if closed, err := firewall.ClosedPorts(current.entrances); err == nil {
+		current.closedPorts = closed
 		current.machine, _ = os.Hostname() // Without a name, the ports aren't reported.
 	}
 	if current.hasContainers {
@@ -241,7 +241,7 @@ func (g *Guard) readHost() error {
 	if current.obstructedSince = g.host.obstructedSince; len(g.host.obstacles) == 0 {
 		current.obstructedSince = time.Now()
 	}
-	if current.closedSince = g.host.closedSince; !slices.Equal(current.closedWebPorts, g.host.closedWebPorts) {
+	if current.closedSince = g.host.closedSince; !g.host.closedPorts.Contains(current.closedPorts) {
 		current.closedSince = time.Now()
 	}
 	g.host = current
@@ -310,8 +310,11 @@ func (g *Guard) newReport() routing.PortReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	report := routing.PortReport{Addresses: g.host.outer, HasFirewall: g.host.hasFirewall, ClosesPrivatePorts: g.options.ClosePrivate}
-	if len(g.host.closedWebPorts) == 0 || time.Since(g.host.closedSince) >= reloadTime {
-		report.Machine, report.ClosedWebPorts = g.host.machine, g.host.closedWebPorts
+	if len(g.host.closedPorts) == 0 || time.Since(g.host.closedSince) >= reloadTime {
+		report.Machine = g.host.machine
+		for _, closed := range g.host.closedPorts {
+			report.ClosedPorts = append(report.ClosedPorts, [2]uint16{uint16(closed.Begin), uint16(closed.End)})
+		}
 	}
 	for _, c := range g.containers {
 		if report.NeedsTable = report.NeedsTable || g.dependsOnTable(c); c.isConfined {

@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/porttable"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -447,8 +448,9 @@ func TestGuardClosesPrivatePorts(t *testing.T) {
 		s.guard.mu.Lock()
 		s.guard.host.closedSince = time.Now().Add(-reloadTime)
 		s.guard.mu.Unlock()
-		if report := s.guard.newReport(); report.Machine == "" || !slices.Equal(report.ClosedWebPorts, webPorts) {
-			return fmt.Errorf("the report is %+v", report)
+		report, _ := porttable.ReportOf(s.guard.newReport())
+		if report.Machine == "" || !slices.Equal(report.ClosedWebPorts, []uint32{80, 443}) || report.ClosedRanges == nil {
+			return fmt.Errorf("the report is %v", report)
 		}
 		return nil
 	})

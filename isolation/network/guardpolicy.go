@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -230,9 +231,9 @@ type hostNetwork struct {
 	hasFirewall bool
 	// machine is the name of the host; empty until its firewall has been read.
 	machine string
-	// closedWebPorts are those of webPorts that the firewall has closed since closedSince.
-	closedWebPorts []uint16
-	closedSince    time.Time
+	// closedPorts are the TCP ports that the firewall has closed at least since closedSince.
+	closedPorts resources.Ranges
+	closedSince time.Time
 	// hasContainers means that the built-in bridge is in use. obstacles is empty otherwise.
 	hasContainers   bool
 	obstacles       []firewall.Obstacle

@@ -1766,7 +1766,9 @@ type HostFirewall struct {
 	// The name of the machine, which can differ from the hostname of its agent.
 	Host string `protobuf:"bytes,1,opt,name=host" json:"host,omitempty"`
 	// Those of the ports 80 and 443 that the firewall closes.
-	ClosedPorts   []int32 `protobuf:"varint,2,rep,packed,name=closed_ports,json=closedPorts" json:"closed_ports,omitempty"`
+	ClosedPorts []int32 `protobuf:"varint,2,rep,packed,name=closed_ports,json=closedPorts" json:"closed_ports,omitempty"`
+	// All TCP ports that it closes. Agents of version 0.4.0 don't report them.
+	ClosedRanges  *v1.Value_Ranges `protobuf:"bytes,3,opt,name=closed_ranges,json=closedRanges" json:"closed_ranges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1811,6 +1813,13 @@ func (x *HostFirewall) GetHost() string {
 func (x *HostFirewall) GetClosedPorts() []int32 {
 	if x != nil {
 		return x.ClosedPorts
+	}
+	return nil
+}
+
+func (x *HostFirewall) GetClosedRanges() *v1.Value_Ranges {
+	if x != nil {
+		return x.ClosedRanges
 	}
 	return nil
 }
@@ -3381,10 +3390,11 @@ const file_local_quorum_proto_rawDesc = "" +
 	"task_ports\x18\v \x01(\v2\x16.mesos.v1.Value.RangesR\ttaskPorts\x1a>\n" +
 	"\x10OtherAgentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x01\n" +
 	"\fHostFirewall\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12!\n" +
-	"\fclosed_ports\x18\x02 \x03(\x05R\vclosedPorts\"\xc9\x01\n" +
+	"\fclosed_ports\x18\x02 \x03(\x05R\vclosedPorts\x12;\n" +
+	"\rclosed_ranges\x18\x03 \x01(\v2\x16.mesos.v1.Value.RangesR\fclosedRanges\"\xc9\x01\n" +
 	"\tRoleQuota\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12;\n" +
 	"\x06limits\x18\x02 \x03(\v2#.troupe.local.RoleQuota.LimitsEntryR\x06limits\x12\x18\n" +
@@ -3610,29 +3620,30 @@ var file_local_quorum_proto_depIdxs = []int32{
 	21, // 31: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
 	20, // 32: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
 	61, // 33: troupe.local.ClusterVersions.task_ports:type_name -> mesos.v1.Value.Ranges
-	44, // 34: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	29, // 35: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 36: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	26, // 37: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	24, // 38: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	25, // 39: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 40: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	48, // 41: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	32, // 42: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	48, // 43: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	50, // 44: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	48, // 45: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	50, // 46: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	32, // 47: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	25, // 48: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	37, // 49: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	33, // 50: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	62, // 51: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	61, // 34: troupe.local.HostFirewall.closed_ranges:type_name -> mesos.v1.Value.Ranges
+	44, // 35: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	29, // 36: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 37: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	26, // 38: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	24, // 39: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	25, // 40: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 41: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	48, // 42: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	32, // 43: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	48, // 44: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	50, // 45: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	48, // 46: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	50, // 47: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	32, // 48: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	25, // 49: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	37, // 50: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	33, // 51: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	62, // 52: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -12,8 +13,17 @@ import (
 // ReportOf returns the messages for the report of a guard. The subscription is nil if the guard needs no table.
 func ReportOf(report routing.PortReport) (*routing.HostReport, *routing.PortSubscription) {
 	host := &routing.HostReport{Addresses: IPv4(report.Addresses), HasFirewall: report.HasFirewall, Machine: report.Machine, ClosesPrivatePorts: report.ClosesPrivatePorts}
-	for _, port := range report.ClosedWebPorts {
-		host.ClosedWebPorts = append(host.ClosedWebPorts, uint32(port))
+	var closed resources.Ranges
+	for _, bounds := range report.ClosedPorts {
+		closed = append(closed, resources.Range{Begin: uint64(bounds[0]), End: uint64(bounds[1])})
+	}
+	if closed != nil {
+		host.ClosedRanges = closed.Proto()
+	}
+	for _, port := range []uint32{80, 443} {
+		if closed.Has(uint64(port)) {
+			host.ClosedWebPorts = append(host.ClosedWebPorts, port)
+		}
 	}
 	if !report.NeedsTable {
 		return host, nil

@@ -91,7 +91,7 @@ func FormatAttributes(attributes []*mesos.Attribute) string {
 		case mesos.Value_SCALAR:
 			b = strconv.AppendFloat(b, a.GetScalar().GetValue(), 'g', -1, 64)
 		case mesos.Value_RANGES:
-			b = rangesFromProto(a.GetRanges()).append(b)
+			b = RangesFromProto(a.GetRanges()).append(b)
 		case mesos.Value_SET:
 			b = NewSet(a.GetSet().GetItem()...).append(b)
 		default:
@@ -117,7 +117,7 @@ func attributeKeys(attributes []*mesos.Attribute) []string {
 		case mesos.Value_SCALAR:
 			k.text(FromFloat(a.GetScalar().GetValue()).String())
 		case mesos.Value_RANGES:
-			k.text(rangesFromProto(a.GetRanges()).String())
+			k.text(RangesFromProto(a.GetRanges()).String())
 		case mesos.Value_SET:
 			k.text(NewSet(a.GetSet().GetItem()...).String())
 		default:

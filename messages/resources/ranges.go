@@ -19,7 +19,8 @@ type Ranges []Range
 // NewRanges sorts and merges intervals. Inverted intervals are removed. The input doesn't change.
 func NewRanges(list ...Range) Ranges { return coalesce(slices.Clone(list)) }
 
-func rangesFromProto(p *mesos.Value_Ranges) Ranges {
+// RangesFromProto is like NewRanges for a message, which can be nil.
+func RangesFromProto(p *mesos.Value_Ranges) Ranges {
 	list := make([]Range, 0, len(p.GetRange()))
 	for _, r := range p.GetRange() {
 		list = append(list, Range{r.GetBegin(), r.GetEnd()})
@@ -122,6 +123,9 @@ func (a Ranges) Contains(b Ranges) bool {
 	}
 	return true
 }
+
+// Has reports whether a contains a number.
+func (a Ranges) Has(number uint64) bool { return a.Contains(Ranges{{number, number}}) }
 
 // Equal reports whether both contain the same numbers.
 func (a Ranges) Equal(b Ranges) bool { return slices.Equal(a, b) }

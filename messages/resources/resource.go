@@ -51,7 +51,7 @@ func fromValid(p *mesos.Resource) Resource {
 	case mesos.Value_SCALAR:
 		r.scalar = FromFloat(p.GetScalar().GetValue())
 	case mesos.Value_RANGES:
-		r.ranges = rangesFromProto(p.Ranges)
+		r.ranges = RangesFromProto(p.Ranges)
 	case mesos.Value_SET:
 		r.set = NewSet(p.GetSet().GetItem()...)
 	}

@@ -93,6 +93,14 @@ func PortRanges(list []*mesos.Resource) (ranges [][2]uint16) {
 	return ranges
 }
 
+// JoinHostPort is net.JoinHostPort for actors, which must not import package net.
+func JoinHostPort(host string, port int32) string {
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return host + ":" + strconv.Itoa(int(port))
+}
+
 // PortReport describes the host of an agent.
 type PortReport struct {
 	// Addresses are the IPv4 addresses of the host, except those for loopback and containers.
@@ -103,8 +111,8 @@ type PortReport struct {
 	ClosesPrivatePorts bool
 	// Machine is the name that load balancers on this host report. It is empty unless the agent has read the firewall.
 	Machine string
-	// ClosedWebPorts are those of the ports 80 and 443 that the firewall closes.
-	ClosedWebPorts []uint16
+	// ClosedPorts are the first and last ports of the TCP ranges that the firewall closes.
+	ClosedPorts [][2]uint16
 
 	// NeedsTable requests the PortTable with the ports of Groups, unless it has this Version.
 	NeedsTable bool

@@ -7,6 +7,7 @@
 package routing
 
 import (
+	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -32,6 +33,8 @@ type HostReport struct {
 	Machine string `protobuf:"bytes,3,opt,name=machine" json:"machine,omitempty"`
 	// Those of the ports 80 and 443 that the firewall closes.
 	ClosedWebPorts []uint32 `protobuf:"varint,4,rep,packed,name=closed_web_ports,json=closedWebPorts" json:"closed_web_ports,omitempty"`
+	// All TCP ports that it closes. Agents of version 0.4.0 don't report them.
+	ClosedRanges *v1.Value_Ranges `protobuf:"bytes,6,opt,name=closed_ranges,json=closedRanges" json:"closed_ranges,omitempty"`
 	// The private ports of versions from before 0.5.0 admit only the cluster, also without a firewall.
 	ClosesPrivatePorts bool `protobuf:"varint,5,opt,name=closes_private_ports,json=closesPrivatePorts" json:"closes_private_ports,omitempty"`
 	unknownFields      protoimpl.UnknownFields
@@ -92,6 +95,13 @@ func (x *HostReport) GetMachine() string {
 func (x *HostReport) GetClosedWebPorts() []uint32 {
 	if x != nil {
 		return x.ClosedWebPorts
+	}
+	return nil
+}
+
+func (x *HostReport) GetClosedRanges() *v1.Value_Ranges {
+	if x != nil {
+		return x.ClosedRanges
 	}
 	return nil
 }
@@ -449,13 +459,14 @@ var File_routing_ports_proto protoreflect.FileDescriptor
 
 const file_routing_ports_proto_rawDesc = "" +
 	"\n" +
-	"\x13routing/ports.proto\x12\x0etroupe.routing\"\xc3\x01\n" +
+	"\x13routing/ports.proto\x12\x0etroupe.routing\x1a\x14mesos/v1/mesos.proto\"\x80\x02\n" +
 	"\n" +
 	"HostReport\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\x12!\n" +
 	"\fhas_firewall\x18\x02 \x01(\bR\vhasFirewall\x12\x18\n" +
 	"\amachine\x18\x03 \x01(\tR\amachine\x12(\n" +
-	"\x10closed_web_ports\x18\x04 \x03(\rR\x0eclosedWebPorts\x120\n" +
+	"\x10closed_web_ports\x18\x04 \x03(\rR\x0eclosedWebPorts\x12;\n" +
+	"\rclosed_ranges\x18\x06 \x01(\v2\x16.mesos.v1.Value.RangesR\fclosedRanges\x120\n" +
 	"\x14closes_private_ports\x18\x05 \x01(\bR\x12closesPrivatePorts\"*\n" +
 	"\x10PortSubscription\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\"\xab\x01\n" +
@@ -505,16 +516,18 @@ var file_routing_ports_proto_goTypes = []any{
 	(*Servers)(nil),          // 3: troupe.routing.Servers
 	(*GroupPorts)(nil),       // 4: troupe.routing.GroupPorts
 	(*PortChange)(nil),       // 5: troupe.routing.PortChange
+	(*v1.Value_Ranges)(nil),  // 6: mesos.v1.Value.Ranges
 }
 var file_routing_ports_proto_depIdxs = []int32{
-	2, // 0: troupe.routing.PortChange.hosts:type_name -> troupe.routing.PortHost
-	3, // 1: troupe.routing.PortChange.servers:type_name -> troupe.routing.Servers
-	4, // 2: troupe.routing.PortChange.ports:type_name -> troupe.routing.GroupPorts
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	6, // 0: troupe.routing.HostReport.closed_ranges:type_name -> mesos.v1.Value.Ranges
+	2, // 1: troupe.routing.PortChange.hosts:type_name -> troupe.routing.PortHost
+	3, // 2: troupe.routing.PortChange.servers:type_name -> troupe.routing.Servers
+	4, // 3: troupe.routing.PortChange.ports:type_name -> troupe.routing.GroupPorts
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_routing_ports_proto_init() }

@@ -134,14 +134,10 @@ func (m *Marathon) takeBackGifts(group string) {
 
 // taskPorts returns the ports that are resources of agents, or else the default ones.
 func (m *Marathon) taskPorts() resources.Ranges {
-	var list []resources.Range
-	for _, r := range m.versions.GetTaskPorts().GetRange() {
-		list = append(list, resources.Range{Begin: r.GetBegin(), End: r.GetEnd()})
+	if ports := resources.RangesFromProto(m.versions.GetTaskPorts()); len(ports) > 0 {
+		return ports
 	}
-	if list == nil {
-		return resources.Ranges{{Begin: 31000, End: 32000}}
-	}
-	return resources.NewRanges(list...)
+	return resources.Ranges{{Begin: 31000, End: 32000}}
 }
 
 // checkFixedPorts limits the new ports of a confined app to those that Troupe assigns, and to gifts. Any other one, such as 443, speaks

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
@@ -179,10 +180,7 @@ func (i *instance) address(def *pb.App, number, index *int32, name string) strin
 	if within && len(i.addresses) > 0 {
 		host = i.addresses[0].GetIpAddress()
 	}
-	if strings.Contains(host, ":") {
-		host = "[" + host + "]"
-	}
-	return host + ":" + strconv.Itoa(int(port))
+	return routing.JoinHostPort(host, port)
 }
 
 // hostPorts returns the host ports in the order of the definition; 0 for unpublished ports.

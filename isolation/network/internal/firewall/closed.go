@@ -72,7 +72,8 @@ func applyToProbe(conn *nftables.Conn, r *nftables.Rule) (verdicts []*expr.Verdi
 		case *expr.Range:
 			holds = isInRange(value, e)
 		case *expr.Lookup:
-			found := elementsWith(conn, &nftables.Set{Table: r.Table, Name: e.SetName}, value)
+			elements, _ := conn.GetSetElements(&nftables.Set{Table: r.Table, Name: e.SetName})
+			found := elementsWith(elements, value)
 			if e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT {
 				return verdictsOf(found), true
 			}
@@ -131,8 +132,7 @@ func loadFromProbe(load expr.Any) (value []byte, isKnown bool) {
 }
 
 // elementsWith returns the element of a set that contains a value, if there is one. For nil, it returns all elements.
-func elementsWith(conn *nftables.Conn, set *nftables.Set, value []byte) []nftables.SetElement {
-	elements, _ := conn.GetSetElements(set)
+func elementsWith(elements []nftables.SetElement, value []byte) []nftables.SetElement {
 	if value == nil {
 		return elements
 	}

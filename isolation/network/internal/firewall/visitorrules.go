@@ -20,14 +20,42 @@ import (
 
 const portOffset = 2 // in the header of TCP
 
-func (v visit) nftChains(conn *nftables.Conn, t *nftables.Table) chainReader {
+// tableReader reads each chain and set of a table once for all visits.
+type tableReader struct {
+	conn   *nftables.Conn
+	table  *nftables.Table
+	chains map[string][]*nftables.Rule
+	sets   map[string][]nftables.SetElement
+}
+
+func newTableReader(conn *nftables.Conn, t *nftables.Table) tableReader {
+	return tableReader{conn, t, map[string][]*nftables.Rule{}, map[string][]nftables.SetElement{}}
+}
+
+func (t tableReader) rules(chain string) (_ []*nftables.Rule, err error) {
+	if _, isKnown := t.chains[chain]; !isKnown {
+		if t.chains[chain], err = t.conn.GetRules(t.table, &nftables.Chain{Name: chain}); err != nil {
+			delete(t.chains, chain)
+		}
+	}
+	return t.chains[chain], err
+}
+
+func (t tableReader) elements(set string) []nftables.SetElement {
+	if _, isKnown := t.sets[set]; !isKnown {
+		t.sets[set], _ = t.conn.GetSetElements(&nftables.Set{Table: t.table, Name: set})
+	}
+	return t.sets[set]
+}
+
+func (v visit) nftChains(t tableReader) chainReader {
 	return func(name string) (steps []step) {
-		rules, err := conn.GetRules(t, &nftables.Chain{Name: name})
+		rules, err := t.rules(name)
 		if err != nil {
 			return accepting
 		}
 		for _, r := range rules {
-			steps = append(steps, v.nftSteps(conn, r)...)
+			steps = append(steps, v.nftSteps(t, r)...)
 		}
 		return steps
 	}
@@ -55,9 +83,14 @@ func (c *conditions) test(f field, holds bool) bool {
 
 // nftSteps converts a rule to at most one step. A verdict map has a step for each verdict if its key is unknown or is the source
 // address.
-func (v visit) nftSteps(conn *nftables.Conn, r *nftables.Rule) (steps []step) {
+func (v visit) nftSteps(t tableReader, r *nftables.Rule) (steps []step) {
 	var c conditions
 	var loaded field
+	comparedWith := func(value []byte) {
+		if loaded.isPort && len(value) >= 2 {
+			v.comparedWith(binary.BigEndian.Uint16(value))
+		}
+	}
 	for _, e := range r.Exprs {
 		applies := true
 		switch e := e.(type) {
@@ -73,8 +106,11 @@ func (v visit) nftSteps(conn *nftables.Conn, r *nftables.Rule) (steps []step) {
 		case *expr.Meta, *expr.Payload, *expr.Ct, *expr.Fib:
 			loaded = v.load(e)
 		case *expr.Bitwise:
-			loaded.value = applyMask(loaded.value, e)
+			if loaded.value = applyMask(loaded.value, e); loaded.isPort { // The ports that match a mask are no range.
+				loaded.value = nil
+			}
 		case *expr.Cmp: // A prefix, such as that of an interface's name, is shorter than the field.
+			comparedWith(e.Data)
 			applies = c.test(loaded, compares(loaded.value[:min(len(loaded.value), len(e.Data))], e))
 			// Only after >= can a second comparison of the same field follow, for the end of a range. Otherwise the field is reset,
 			// because the library omits a following load that it doesn't know.
@@ -82,16 +118,21 @@ func (v visit) nftSteps(conn *nftables.Conn, r *nftables.Rule) (steps []step) {
 				loaded = field{}
 			}
 		case *expr.Range:
+			comparedWith(e.FromData)
+			comparedWith(e.ToData)
 			applies = c.test(loaded, isInRange(loaded.value, e))
 		case *expr.Lookup:
-			set := &nftables.Set{Table: r.Table, Name: e.SetName}
+			set := t.elements(e.SetName)
+			for _, element := range set {
+				comparedWith(element.Key)
+			}
 			if !e.IsDestRegSet {
-				applies = c.test(loaded, loaded.value != nil && len(elementsWith(conn, set, loaded.value)) > 0 != e.Invert)
+				applies = c.test(loaded, loaded.value != nil && len(elementsWith(set, loaded.value)) > 0 != e.Invert)
 			} else if e.DestRegister == unix.NFT_REG_VERDICT {
 				if c.test(loaded, !loaded.isSource); loaded.isSource {
 					loaded.value = nil
 				}
-				for _, verdict := range verdictsOf(elementsWith(conn, set, loaded.value)) {
+				for _, verdict := range verdictsOf(elementsWith(set, loaded.value)) {
 					steps = append(steps, step{c, *verdict})
 				}
 				return steps
@@ -163,6 +204,7 @@ func (v visit) matches(c *conditions, e *expr.Match) bool {
 	switch info := e.Info.(type) {
 	case *xt.Tcp:
 		c.namesPort = c.namesPort || info.DstPorts != [2]uint16{0, 0xffff}
+		v.comparedWith(info.DstPorts[:]...)
 		return matchesProbe(info, v.port)
 	case *xt.ConntrackMtinfo3:
 		if info.MatchFlags&^uint16(xt.ConntrackStateAlias) == uint16(xt.ConntrackState) {
@@ -175,7 +217,7 @@ func (v visit) matches(c *conditions, e *expr.Match) bool {
 	case *xt.Unknown:
 		if ports, isInverted := destinationsOfMultiport(*info); e.Name == "multiport" && ports != "" {
 			c.namesPort = true
-			return listsPort(ports, v.port) != isInverted
+			return v.isListed(ports) != isInverted
 		}
 	}
 	c.uncertain = c.uncertain || e.Name != "comment"
@@ -194,13 +236,14 @@ func destinationsOfMultiport(info []byte) (ports string, isInverted bool) {
 	return strings.TrimSuffix(ports, ","), info[inversion] != 0
 }
 
-// listsPort reports whether a list such as 22,8000:8999 contains a port.
-func listsPort(list string, port uint16) bool {
+// isListed reports whether a list such as 22,8000:8999 contains the port.
+func (v visit) isListed(list string) bool {
 	return slices.ContainsFunc(strings.Split(list, ","), func(element string) bool {
 		bounds := strings.Split(element, ":")
 		first, _ := strconv.Atoi(bounds[0])
 		last, _ := strconv.Atoi(bounds[len(bounds)-1])
-		return first <= int(port) && int(port) <= last
+		v.comparedWith(uint16(first), uint16(last))
+		return first <= int(v.port) && int(v.port) <= last
 	})
 }
 
@@ -242,7 +285,7 @@ func (v visit) legacyStep(line string, rules []string) (s step, applies bool) {
 		case "-p":
 			holds = value == "tcp"
 		case "--dport", "--dports":
-			holds, s.namesPort = listsPort(value, v.port), true
+			holds, s.namesPort = v.isListed(value), true
 		case "--state", "--ctstate":
 			holds = strings.Contains(value, "NEW")
 		case "--dst-type":

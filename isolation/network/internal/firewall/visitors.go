@@ -2,11 +2,14 @@ package firewall
 
 import (
 	"errors"
+	"math"
 	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // This file finds out whether the visitors of a web site can reach a port. It follows the first packet of a connection through
@@ -26,12 +29,25 @@ type Entrance struct {
 type visit struct {
 	Entrance
 	port uint16
+	// last is the highest port for which all conditions so far have had the same result.
+	last *uint16
+}
+
+// comparedWith records the ports in a condition. Its result can change at such a port, and after it.
+func (v visit) comparedWith(ports ...uint16) {
+	for _, port := range ports {
+		if port > v.port {
+			*v.last = min(*v.last, port-1)
+		} else if port == v.port {
+			*v.last = port
+		}
+	}
 }
 
 var stranger = netip.AddrFrom4([4]byte(probeHeaders[expr.PayloadBaseNetworkHeader][source:]))
 
-// ClosedPorts returns those of the TCP ports that a firewall of the host closes at all entrances.
-func ClosedPorts(entrances []Entrance, ports ...uint16) (closed []uint16, err error) {
+// ClosedPorts returns the TCP ports that a firewall of the host closes at all entrances.
+func ClosedPorts(entrances []Entrance) (resources.Ranges, error) {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
 		return nil, err
@@ -41,20 +57,27 @@ func ClosedPorts(entrances []Entrance, ports ...uint16) (closed []uint16, err er
 	firewalls := []func(visit) bool{func(v visit) bool { return v.isRejectedByLegacy(legacy) }}
 	err = forFirewalls(conn, func(chain *nftables.Chain, _ []*nftables.Rule) {
 		if *chain.Hooknum == *nftables.ChainHookInput {
-			firewalls = append(firewalls, func(v visit) bool {
-				return isRejected(v.nftChains(conn, chain.Table), chain.Name, dropsByPolicy(chain))
-			})
+			t := newTableReader(conn, chain.Table)
+			firewalls = append(firewalls, func(v visit) bool { return isRejected(v.nftChains(t), chain.Name, dropsByPolicy(chain)) })
 		}
 	})
-	for _, port := range ports {
+	return rejectedPorts(entrances, firewalls...), errors.Join(err, legacyErr)
+}
+
+// rejectedPorts visits the first port of each range that the rules treat alike.
+func rejectedPorts(entrances []Entrance, firewalls ...func(visit) bool) resources.Ranges {
+	var closed []resources.Range
+	for port := 1; port <= math.MaxUint16 && len(entrances) > 0; {
+		last := uint16(math.MaxUint16)
 		isOpen := func(at Entrance) bool {
-			return !slices.ContainsFunc(firewalls, func(rejects func(visit) bool) bool { return rejects(visit{at, port}) })
+			return !slices.ContainsFunc(firewalls, func(rejects func(visit) bool) bool { return rejects(visit{at, uint16(port), &last}) })
 		}
-		if len(entrances) > 0 && !slices.ContainsFunc(entrances, isOpen) {
-			closed = append(closed, port)
+		if !slices.ContainsFunc(entrances, isOpen) {
+			closed = append(closed, resources.Range{Begin: uint64(port), End: uint64(last)})
 		}
+		port = int(last) + 1
 	}
-	return closed, errors.Join(err, legacyErr)
+	return resources.NewRanges(closed...)
 }
 
 // conditions describes how the conditions of a rule, and of the jumps to it, apply to a visit.

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/troupe-project/troupe/isolation/network/networktest"
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 func TestClosedPorts(t *testing.T) {
@@ -15,12 +17,17 @@ func TestClosedPorts(t *testing.T) {
 		return
 	}
 	public := Entrance{Link: "eth0", Index: 2, Address: netip.MustParseAddr("198.51.100.1")}
+	// want is either all closed ranges, or the closed ones of the ports 80 and 443.
+	matches := func(closed resources.Ranges, want string) bool {
+		web := slices.DeleteFunc([]uint64{80, 443}, func(port uint64) bool { return !closed.Has(port) })
+		return want == closed.String() || want == fmt.Sprint(web)
+	}
 	check := func(script, want string, entrances ...Entrance) {
 		t.Helper()
 		if output, err := exec.Command("sh", "-ec", "nft flush ruleset\n"+script).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", script, err, output)
 		}
-		if got, err := ClosedPorts(append(entrances, public), 80, 443); fmt.Sprint(got) != want || err != nil {
+		if got, err := ClosedPorts(append(entrances, public)); !matches(got, want) || err != nil {
 			t.Errorf("%s: got %v, %v; want %s", script, got, err, want)
 		}
 	}
@@ -64,6 +71,9 @@ func TestClosedPorts(t *testing.T) {
 	} {
 		check(wall(rules), want)
 	}
+	check(wall("policy drop; tcp dport { 8883, 9000-9009, 65535 } accept; tcp dport 2000-2999 accept; jump web"),
+		"[1-21, 23-79, 81-442, 444-1999, 3000-8882, 8884-8999, 9010-65534]")
+	check(wall("tcp dport > 1023 tcp dport != 8883 drop"), "[1024-8882, 8884-65535]")
 	check(wall("policy drop; iifname eth1 accept"), none, Entrance{Link: "eth1", Index: 3, Address: netip.MustParseAddr("10.0.0.1")})
 
 	for rules, want := range map[string]string{
@@ -73,19 +83,16 @@ func TestClosedPorts(t *testing.T) {
 		"-A INPUT -p tcp -m multiport ! --dports 22,80 -j ACCEPT":                                 "[80]",
 		"-A INPUT -s 10.0.0.0/24 -j ACCEPT; -A INPUT ! -i eth+ -j ACCEPT; -A INPUT -j LOG":        both,
 		"-A INPUT -s 192.0.2.0/24 -p tcp -m tcp --dport 443 -j ACCEPT":                            "[80]",
-		"-A INPUT -m mark --mark 0x7 -j ACCEPT":                                                   none,
+		"-A INPUT -p tcp -m multiport --dports 22,400:500 -j ACCEPT; -A INPUT -p tcp -m tcp --dport 8883:8884 -j ACCEPT": "" +
+			"[1-21, 23-399, 501-8882, 8885-65535]",
+
+		"-A INPUT -m mark --mark 0x7 -j ACCEPT": none,
 		"-N local; -A local -m addrtype --dst-type LOCAL -j RETURN; -A local -j DROP; -A INPUT -j local; " +
 			"-N user; -A user -p tcp -m tcp --dport 443 -j ACCEPT; -A INPUT -j user": "[80]",
 	} {
 		lines := strings.Split("-P INPUT DROP; "+rules, "; ")
 		check("iptables-nft "+strings.Join(lines, "\niptables-nft "), want)
-		var closed []uint16
-		for _, port := range []uint16{80, 443} {
-			if (visit{public, port}).isRejectedByLegacy(lines) {
-				closed = append(closed, port)
-			}
-		}
-		if fmt.Sprint(closed) != want {
+		if closed := rejectedPorts([]Entrance{public}, func(v visit) bool { return v.isRejectedByLegacy(lines) }); !matches(closed, want) {
 			t.Errorf("iptables-legacy %s: got %v, want %s", rules, closed, want)
 		}
 	}

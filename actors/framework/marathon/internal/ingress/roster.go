@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/journal"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // The roster contains all balancers that have ever connected, with their problems. It is stored, so a problem doesn't expire, and survives
@@ -176,11 +177,11 @@ func (g *Ingress) CheckBalancers(now time.Time, out *journal.Journal, firewalls 
 			if b := g.balancers.Get(key); b != nil && b.connected(now) && !b.closedSince.IsZero() && now.Sub(b.closedSince) >= startTimeout {
 				r.ClosedSince, r.MissingSince, r.Stopped = cmp.Or(r.ClosedSince, inSeconds(b.closedSince)), 0, false
 			}
-			closed := r.BlockedPorts
+			closed, closedTCP := r.BlockedPorts, resources.Ranges(nil)
 			if at, isKnown := slices.BinarySearchFunc(firewalls, r.Host, func(f *local.HostFirewall, host string) int { return cmp.Compare(f.Host, host) }); isKnown {
-				closed = firewalls[at].ClosedPorts
+				closed, closedTCP = firewalls[at].ClosedPorts, resources.RangesFromProto(firewalls[at].ClosedRanges)
 			}
-			if r.BlockedPorts = g.blockedPorts(r, closed); r.BlockedPorts == nil {
+			if r.BlockedPorts = g.blockedPorts(r, closed, closedTCP); r.BlockedPorts == nil {
 				r.BlockedSince = 0
 			} else {
 				r.BlockedSince = cmp.Or(r.BlockedSince, inSeconds(now))
@@ -208,10 +209,11 @@ func (g *Ingress) isReplaced(now time.Time, m *rosterEntry) bool {
 	return next.record.HttpPort == gone.HttpPort || next.record.HttpPort == 0 && gone.Stopped
 }
 
-// blockedPorts returns the closed ports that the clients of a balancer need.
-func (g *Ingress) blockedPorts(b *pb.BalancerRecord, closed []int32) (blocked []int32) {
+// blockedPorts returns the closed ports that the clients of a balancer need. closedTCP applies only to the TCP ports of apps, because a
+// balancer with unusual ports for HTTP may be behind a proxy on its host.
+func (g *Ingress) blockedPorts(b *pb.BalancerRecord, closed []int32, closedTCP resources.Ranges) (blocked []int32) {
 	const usualHTTPS = 443
-	if listener, _ := netip.ParseAddrPort(b.Name); len(closed) == 0 || listener.Addr().IsLoopback() {
+	if listener, _ := netip.ParseAddrPort(b.Name); len(closed)+len(closedTCP) == 0 || listener.Addr().IsLoopback() {
 		return nil
 	}
 	plain, secure := b.HttpPort, cmp.Or(b.HttpsPort, usualHTTPS)
@@ -226,7 +228,8 @@ func (g *Ingress) blockedPorts(b *pb.BalancerRecord, closed []int32) (blocked []
 		if d.certificate.source == pb.Domain_NONE {
 			port = cmp.Or(d.tcp, plain)
 		}
-		if !isLocal(name) && slices.Contains(closed, port) && !slices.Contains(blocked, port) {
+		isClosed := slices.Contains(closed, port) || closedTCP.Has(uint64(d.tcp))
+		if !isLocal(name) && isClosed && !slices.Contains(blocked, port) {
 			blocked = append(blocked, port)
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -25,10 +25,7 @@ func (g *Ingress) tcpURL(now time.Time, r *route, spec Domain) string {
 			scheme = "tcp://"
 		}
 	}
-	if strings.Contains(host, ":") { // It is an IPv6 address.
-		host = "[" + host + "]"
-	}
-	return fmt.Sprintf("%s%s:%d", scheme, host, spec.publicPort())
+	return scheme + routing.JoinHostPort(host, spec.publicPort())
 }
 
 // portProblems reports the built-in balancers that have a route, and haven't opened its TCP port.
