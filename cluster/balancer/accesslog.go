@@ -27,7 +27,7 @@ const (
 	statusAborted = 499
 )
 
-// accessLog writes a line of JSON for each request.
+// accessLog writes a line of JSON for each request and TCP connection.
 type accessLog struct {
 	path    string
 	lines   zerolog.Logger // writes to unwritten
@@ -154,26 +154,41 @@ func (o *outcome) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
 // add logs a request. It omits the user and the header Referer, which can contain credentials and queries.
 func (l *accessLog) add(r *http.Request, o *outcome) {
-	var began [len(logTimeFormat)]byte
-	line := l.lines.Log().Bytes("time", o.began.UTC().AppendFormat(began[:0], logTimeFormat)).Str("client", o.client.String())
-	optional := func(key, value string) {
-		if value != "" {
-			line.Str(key, value)
-		}
-	}
+	line := l.begin(o)
 	line.Str("method", r.Method).Str("scheme", o.client.scheme()).Str("host", domainOf(r.Host)).Str("path", sentPath(r.URL))
-	optional("query", withoutValues(r.URL.RawQuery))
-	line.Str("protocol", r.Proto).Int("status", cmp.Or(o.status, statusAborted)).Int64("bytes", o.bytes)
+	addOptional(line, "query", withoutValues(r.URL.RawQuery))
+	addOptional(line, "user_agent", r.UserAgent())
+	o.send(line.Str("protocol", r.Proto))
+}
+
+// addConnection logs a connection at a TCP port.
+func (l *accessLog) addConnection(port int32, o *outcome) {
+	o.send(l.begin(o).Int32("port", port).Str("protocol", "TCP"))
+}
+
+func (l *accessLog) begin(o *outcome) *zerolog.Event {
+	var began [len(logTimeFormat)]byte
+	return l.lines.Log().Bytes("time", o.began.UTC().AppendFormat(began[:0], logTimeFormat)).Str("client", o.client.String())
+}
+
+// send completes a line of the access log.
+func (o *outcome) send(line *zerolog.Event) {
+	line.Int("status", cmp.Or(o.status, statusAborted)).Int64("bytes", o.bytes)
 	line.Float64("duration_ms", float64(time.Since(o.began).Microseconds())/1000)
-	optional("app", o.app)
-	optional("version", o.version)
-	optional("instance", o.instance)
-	optional("error", o.failure)
-	optional("user_agent", r.UserAgent())
+	addOptional(line, "app", o.app)
+	addOptional(line, "version", o.version)
+	addOptional(line, "instance", o.instance)
+	addOptional(line, "error", o.failure)
 	if !o.complete {
 		line.Bool("aborted", true)
 	}
 	line.Send()
+}
+
+func addOptional(line *zerolog.Event, key, value string) {
+	if value != "" {
+		line.Str(key, value)
+	}
 }
 
 const logTimeFormat = "2006-01-02T15:04:05.000Z"

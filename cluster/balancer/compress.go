@@ -36,8 +36,27 @@ func (x *exchange) relayCompressed(response *http.Response) {
 	}
 	client, control := x.ResponseWriter, x.control
 	defer func() { x.ResponseWriter, x.control = client, control }()
+	below := client
+	if response.Header["Content-Encoding"] == nil {
+		below = weakener{client}
+	}
 	compressor(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		x.ResponseWriter, x.control = w, http.NewResponseController(w)
 		x.relay(response)
-	})).ServeHTTP(client, x.request)
+	})).ServeHTTP(below, x.request)
 }
+
+// weakener marks the ETag of a compressed response as weak, because a strong one promises the same bytes (RFC 9110, 8.8.1). Unlike a
+// suffix, this keeps If-None-Match working at the app.
+type weakener struct{ http.ResponseWriter }
+
+// WriteHeader implements http.ResponseWriter.
+func (w weakener) WriteHeader(status int) {
+	if tag := w.Header().Get("Etag"); strings.HasPrefix(tag, `"`) && w.Header()["Content-Encoding"] != nil {
+		w.Header().Set("Etag", "W/"+tag)
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap is for http.ResponseController.
+func (w weakener) Unwrap() http.ResponseWriter { return w.ResponseWriter }

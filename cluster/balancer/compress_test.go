@@ -16,6 +16,7 @@ func TestCompression(t *testing.T) {
 		for name, values := range r.URL.Query() {
 			w.Header()[name] = values
 		}
+		w.Header().Set("Etag", `"1"`)
 		io.WriteString(w, page)
 	})
 	d := newDirected(t)
@@ -37,6 +38,9 @@ func TestCompression(t *testing.T) {
 		response := must(http.Get(d.url + "?" + c.header.Encode())) // It accepts gzip, and decodes it.
 		if got := answer(response, nil); got != "200 "+page || response.Uncompressed != c.want {
 			t.Errorf("label %v and %v: compressed is %v, with %.40s", c.label, c.header, response.Uncompressed, got)
+		}
+		if got, want := response.Header.Get("Etag"), map[bool]string{false: `"1"`, true: `W/"1"`}[c.want]; got != want {
+			t.Errorf("label %v and %v: got the ETag %s, want %s", c.label, c.header, got, want)
 		}
 	}
 }

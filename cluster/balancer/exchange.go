@@ -126,9 +126,7 @@ func (x *exchange) send() (*http.Response, error) {
 		if err != errNoInstance {
 			x.app.retries.Inc()
 		}
-		if x.attempted, x.instance = b, b.address; x.version != nil {
-			x.outcome.version = x.version.name
-		}
+		x.noteAttempt(b)
 		var response *http.Response
 		sent = time.Now()
 		silence := x.watchSilence(sent)
@@ -169,6 +167,12 @@ func (x *exchange) send() (*http.Response, error) {
 		x.observer().add(time.Now(), failed)
 	}
 	return nil, err
+}
+
+func (x *exchange) noteAttempt(b *backend) {
+	if x.attempted, x.instance = b, b.address; x.version != nil {
+		x.outcome.version = x.version.name
+	}
 }
 
 // attempt sends the request to the chosen instance.

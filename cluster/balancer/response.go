@@ -155,7 +155,7 @@ func (x *exchange) tunnel(response *http.Response) {
 		return
 	}
 	early, _ := buffered.Peek(buffered.Reader.Buffered())
-	join(client, io.MultiReader(bytes.NewReader(early), client), x.conn, x.conn.reader)
+	x.bytes, _ = join(client, io.MultiReader(bytes.NewReader(early), client), x.conn, x.conn.reader)
 }
 
 // sendFailure responds to a request that no instance has answered. The text reveals no address.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,10 +28,15 @@ func (p *Proxy) serveTCP(ctx context.Context, client *clientConnection, port int
 	if to == nil {
 		return
 	}
+	o := &outcome{began: time.Now(), app: to.app.id, complete: true}
+	if o.client.address = address; p.accessLog != nil {
+		defer p.accessLog.addConnection(port, o)
+	}
 	passed := slices.DeleteFunc(slices.Clone(to.rules), func(one *rules) bool {
 		return one.Denied || one.Allow != "" && !contains(one.allowed, address)
 	})
 	if len(passed) == 0 {
+		o.status = http.StatusForbidden
 		client.SetLinger(0)
 		return
 	}
@@ -40,6 +46,7 @@ func (p *Proxy) serveTCP(ctx context.Context, client *clientConnection, port int
 		secure := tls.Server(client, &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: certificatesOf(to.route, certificate)})
 		client.SetDeadline(time.Now().Add(min(headerTimeout, p.stall)))
 		if secure.Handshake() != nil {
+			o.failure = "the TLS handshake has failed"
 			return
 		}
 		client.SetDeadline(time.Time{})
@@ -48,25 +55,25 @@ func (p *Proxy) serveTCP(ctx context.Context, client *clientConnection, port int
 	noteState(client, http.StateActive)
 	client.SetLinger(0) // Only a reset tells the client that it hasn't received everything.
 	began := time.Now()
-	if !p.acquire(to.app, address, began) {
+	if o.status = http.StatusServiceUnavailable; !p.acquire(to.app, address, began) {
 		return
 	}
 	defer p.release(to.app, address)
-	x := &exchange{outcome: &outcome{began: began}, proxy: p, site: to.siteKey, app: to.app, passed: passed}
+	x := &exchange{outcome: o, proxy: p, site: to.siteKey, app: to.app, passed: passed}
 	defer x.release()
 	back, err := x.connect(ctx)
 	if err != nil {
-		status := http.StatusServiceUnavailable
 		if !errors.Is(err, errNoInstance) {
-			status = http.StatusBadGateway
+			o.status = http.StatusBadGateway
 			x.logFailure(err)
 		}
-		x.app.count(status, time.Since(began))
+		x.app.count(o.status, time.Since(began))
 		x.app.errors.Inc()
 		return
 	}
 	defer back.Close()
-	x.app.count(http.StatusOK, time.Since(began))
+	o.status, o.complete = http.StatusOK, false
+	x.app.count(o.status, time.Since(began))
 	back.exclusive.Store(x.rules.Tcp.Exclusive)
 	if x.rules.Tcp.ProxyProtocol {
 		const version = 2
@@ -74,7 +81,8 @@ func (p *Proxy) serveTCP(ctx context.Context, client *clientConnection, port int
 			return
 		}
 	}
-	if join(front, front, back, back) == nil {
+	if o.bytes, err = join(front, front, back, back); err == nil {
+		o.complete = true
 		client.SetLinger(-1)
 	} else {
 		back.abort()
@@ -109,9 +117,10 @@ func (x *exchange) connect(ctx context.Context) (conn *backendConnection, err er
 		if b == nil {
 			break
 		}
-		if x.instance = b.address; err != errNoInstance {
+		if err != errNoInstance {
 			x.app.retries.Inc()
 		}
+		x.noteAttempt(b)
 		if conn, err = b.dial(ctx); err == nil {
 			x.version.count(http.StatusOK, time.Since(began))
 			return conn, nil
@@ -126,24 +135,28 @@ func (x *exchange) connect(ctx context.Context) (conn *backendConnection, err er
 	return nil, err
 }
 
-// join passes data between two connections, until both have finished or one fails. The readers can have buffered a beginning.
-func join(a net.Conn, fromA io.Reader, b net.Conn, fromB io.Reader) error {
+// join passes data between a client and an instance, until both have finished or one fails. The readers can have buffered a beginning. It
+// returns the number of bytes that were sent to the client.
+func join(client net.Conn, fromClient io.Reader, instance net.Conn, fromInstance io.Reader) (int64, error) {
+	var received, sent atomic.Int64
 	ended := make(chan error, 2)
-	go func() { ended <- pass(b, fromA) }()
-	go func() { ended <- pass(a, fromB) }()
-	if err := <-ended; err != nil {
-		return err
+	go func() { ended <- pass(instance, fromClient, &received) }()
+	go func() { ended <- pass(client, fromInstance, &sent) }()
+	err := <-ended
+	if err == nil {
+		err = <-ended
 	}
-	return <-ended
+	return sent.Load(), err
 }
 
 // pass copies one direction, and then its end. Most connections are nearly idle, so it holds a large buffer only while data flows.
 // io.Copy would hold one, or a pipe, all the time.
-func pass(to net.Conn, from io.Reader) (err error) {
+func pass(to net.Conn, from io.Reader, count *atomic.Int64) (err error) {
 	small := make([]byte, 2<<10)
 	step := func(buffer []byte) (isBusy bool) {
 		var n int
 		if n, err = from.Read(buffer); n > 0 {
+			count.Add(int64(n))
 			if _, unsent := to.Write(buffer[:n]); unsent != nil {
 				err = unsent
 			}

@@ -9,6 +9,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -194,5 +197,32 @@ func TestOccupiedPort(t *testing.T) {
 	ports.Use(nil, "")
 	if want("", ""); !ports.await(t.Context()) {
 		t.Error("the port is still open")
+	}
+
+	// A balancer that restarts opens a new port for its successor.
+	listener = listen(t)
+	ports.stop()
+	ports.Use(map[string]*pb.Route{"/broker": brokerRoute(&pb.Domain{Tcp: &pb.TcpListener{}})}, "")
+	want("8883", "")
+}
+
+func TestTCPConnectionsAreLogged(t *testing.T) {
+	path, listener, address := filepath.Join(t.TempDir(), "access.log"), listen(t), echoInstance(t)
+	serveRoutes(t, func(s *Server) {
+		s.AccessLog, s.ListenTCP = path, func(uint16) (*net.TCPListener, error) { return listener, nil }
+	}, brokerRoute(&pb.Domain{Backends: []string{address}, Allow: "127.0.1.1", Tcp: &pb.TcpListener{}}))
+	conn := ping(t, listener.Addr().String())
+	conn.(*net.TCPConn).CloseWrite()
+	dialFrom(t, 2, listener.Addr().String())
+	for _, want := range []string{
+		`"client":"127.0.1.1","port":8883,"protocol":"TCP","status":200,"bytes":4,.*"app":"/broker","instance":"` + address + `"}`,
+		`"client":"127.0.1.2","port":8883,"protocol":"TCP","status":403,"bytes":0,.*"app":"/broker"}`,
+	} {
+		hosttest.Eventually(t, "the connection is logged", func() error {
+			if content, _ := os.ReadFile(path); !regexp.MustCompile(want).Match(content) {
+				return fmt.Errorf("want %s in %s", want, content)
+			}
+			return nil
+		})
 	}
 }

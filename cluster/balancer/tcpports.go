@@ -22,8 +22,9 @@ type tcpPorts struct {
 	serving sync.WaitGroup
 
 	listenersMu sync.Mutex
-	// ctx is set between start and stop.
+	// ctx is set by start.
 	ctx       context.Context
+	stopped   bool
 	web       []*net.TCPListener
 	listeners map[int32]*net.TCPListener
 	failed    map[int32]error
@@ -36,13 +37,18 @@ func (t *tcpPorts) start(ctx context.Context, web ...*net.TCPListener) {
 	t.ctx, t.web, t.listeners = ctx, web, map[int32]*net.TCPListener{}
 	t.update()
 	t.release()
+	context.AfterFunc(ctx, func() {
+		for _, listener := range t.stop() {
+			listener.Close()
+		}
+	})
 }
 
-// stop ends the changes, and returns all listeners.
+// stop returns all listeners. The ports of later routes are still opened, and their connections wait for the next balancer.
 func (t *tcpPorts) stop() []*net.TCPListener {
 	t.listenersMu.Lock()
 	defer t.listenersMu.Unlock()
-	t.ctx = nil
+	t.stopped = true
 	return t.all()
 }
 
@@ -55,7 +61,7 @@ func (t *tcpPorts) Report(to *pb.FetchRoutes) {
 	t.Proxy.Report(to)
 	t.listenersMu.Lock()
 	defer t.listenersMu.Unlock()
-	if t.ctx != nil {
+	if t.ctx != nil && t.ctx.Err() == nil {
 		t.update()
 	}
 	to.Balancer = &pb.Balancer{TcpPorts: slices.Sorted(maps.Keys(t.listeners))}
@@ -70,7 +76,7 @@ func (t *tcpPorts) Report(to *pb.FetchRoutes) {
 func (t *tcpPorts) update() {
 	wanted, failed := t.table.Load().ports, map[int32]error{}
 	for port, listener := range t.listeners {
-		if wanted[port] == nil {
+		if wanted[port] == nil && !t.stopped {
 			delete(t.listeners, port)
 			t.release()
 			listener.Close()
@@ -87,9 +93,9 @@ func (t *tcpPorts) update() {
 			}
 			continue
 		}
-		ctx := t.ctx
-		t.listeners[port] = listener
-		t.serving.Go(func() { t.accept(ctx, limitedListener{listener, t.clients}, port) })
+		if t.listeners[port] = listener; !t.stopped {
+			t.serving.Go(func() { t.accept(t.ctx, limitedListener{listener, t.clients}, port) })
+		}
 	}
 	t.failed = failed
 }
