@@ -47,3 +47,16 @@ func ParseNetworks(list string) (networks []netip.Prefix, err error) {
 	}
 	return networks, nil
 }
+
+// IsHTTP is false for a TCP port, and for a domain that only provides the certificate of one.
+func (d *DomainStatus) IsHTTP() bool {
+	return !strings.HasPrefix(d.Url, "tcp://") && !strings.HasPrefix(d.Url, "tls://")
+}
+
+// Subject names the domain with a path, or the TCP port, at the beginning of a sentence.
+func (d *DomainStatus) Subject(path string) string {
+	if d.IsHTTP() {
+		return "domain " + d.Name + path
+	}
+	return d.Url
+}

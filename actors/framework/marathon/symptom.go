@@ -376,7 +376,8 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 				delay = 0 // The balancer has waited, or already refuses visitors.
 			}
 			worst = &trouble.Trouble{
-				Kind: ingress.KindUnserved, Severity: severity, Reason: problem.Cause, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,
+				Kind: ingress.KindUnserved, Severity: severity, Reason: problem.Cause,
+				Text:     status.Subject("") + " of app " + a.id() + " isn't served: " + problem.Text,
 				Affected: []string{"app " + a.id()}, AffectedCount: 1, Step: reason.Do(reason.Explain, a.id()),
 			}
 		}
