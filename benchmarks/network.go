@@ -59,7 +59,7 @@ func measureNetwork(ctx context.Context, e *environment) []report.Measurement {
 	large.GoalRatio = 2
 	measured = append(append(measured, compareToVeth("one host, 1,000 apps", near, plain)...), large, routerMemory(ctx, "router process with that table", first))
 
-	c.Apply(&routing.Change{AllHosts: true, Hosts: []*routing.Host{c.Table.Hosts[first.ID]}, AllServices: true}) // undoes Fill
+	c.Apply(&routing.Change{AllHosts: true, Hosts: []*routing.Host{c.Table.Hosts.Get(first.ID)}, AllServices: true}) // undoes Fill
 	second := c.AddHost(1500)
 	defer serveTraffic(second.Run("/shop/far").Namespace)()
 	defer plainTunnel(plainClient, "192.168.100.1", plainServer, "192.168.100.2")()

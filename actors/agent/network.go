@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// The agent passes the table of the network "troupe" from the master to its router. It is itself the source of its
+// The agent passes its part of the table of the network "troupe" from the master to its router. It is itself the source of its
 // members: it assigns their addresses, which are checkpointed with their executors.
 
 // network is the agent's state of the network "troupe".
@@ -99,7 +99,7 @@ func (a *Agent) requestTable(ctx actors.Context) {
 	n.changes, n.confirmations = changeSequence{}, ordered.Map[uint64, uint64]{}
 	if a.sharesNetwork() {
 		a.tellNetwork(ctx, &wire.UpdateMembers{AgentId: a.id(), All: true, Members: n.entries()})
-		a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: n.report, NeedsTable: true, HostsDigest: n.hostsDigest})
+		a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: n.report, NeedsTable: true, HostsDigest: n.hostsDigest, Partial: true})
 	}
 }
 
@@ -121,7 +121,7 @@ func (a *Agent) routerChanged(ctx actors.Context, msg *local.RouterChanged) {
 		a.requestTable(ctx)
 		return
 	}
-	a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: msg.Report})
+	a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: msg.Report, Partial: true})
 }
 
 // restoreRouter sends all members to a router that is in use, without waiting for a master.
@@ -153,8 +153,10 @@ func (a *Agent) changeTable(ctx actors.Context, msg *wire.ChangeTable) {
 		a.setBlock(ctx, msg.Change.Hosts[own].Block)
 	}
 	apply := &local.ApplyTable{AgentId: a.id(), Change: a.withoutOwnMembers(msg.Change)}
-	if own >= 0 { // The master may not have accepted the members without the block.
+	if own >= 0 || len(msg.Change.AllMembersIn) > 0 { // The set can have the own block.
 		apply.Change.AllMembersOf, apply.Change.Members = append(apply.Change.AllMembersOf, a.id()), append(apply.Change.Members, n.entries()...)
+	}
+	if own >= 0 { // The master may not have accepted the members without the block.
 		a.tellNetwork(ctx, &wire.UpdateMembers{AgentId: a.id(), All: true, Members: n.entries()})
 	}
 	if msg.Confirm {
@@ -174,12 +176,12 @@ const maxConfirmations = 1000
 // withoutOwnMembers returns a copy without the master's knowledge of this agent's members, which can be outdated.
 func (a *Agent) withoutOwnMembers(change *routing.Change) *routing.Change {
 	return &routing.Change{
-		Range: change.Range, AllHosts: change.AllHosts, Hosts: change.Hosts, RemovedHosts: change.RemovedHosts,
+		Range: change.Range, AllHosts: change.AllHosts, Hosts: change.Hosts, RemovedHosts: change.RemovedHosts, AllMembersIn: change.AllMembersIn,
 		AllMembersOf:   slices.DeleteFunc(slices.Clone(change.AllMembersOf), func(id string) bool { return id == a.id() }),
 		Members:        slices.DeleteFunc(slices.Clone(change.Members), func(m *routing.Member) bool { return m.AgentId == a.id() }),
 		RemovedMembers: slices.DeleteFunc(slices.Clone(change.RemovedMembers), func(address string) bool { return routing.HoldsMember(a.network.block, address) }),
 		AllServices:    change.AllServices, Services: change.Services, RemovedServices: change.RemovedServices,
-		Endpoints: change.Endpoints, RemovedEndpoints: change.RemovedEndpoints,
+		Endpoints: change.Endpoints, RemovedEndpoints: change.RemovedEndpoints, HasServices: change.HasServices,
 	}
 }
 

@@ -112,6 +112,7 @@ func (acc *acceptance) launchTask(ctx actors.Context, info *mesos.TaskInfo) {
 	launched := launchTime(ctx)
 	acc.m.addTask(newTask(acc.framework, acc.agent, info, launched))
 	acc.consume(consumed)
+	acc.m.prepareRouter(ctx, acc.agent, info)
 	ctx.Send(acc.agent.pid, &wire.RunTask{
 		Framework:            acc.framework.info,
 		Pid:                  acc.framework.schedulerFor(acc.agent),
@@ -197,6 +198,7 @@ func (acc *acceptance) launchGroup(ctx actors.Context, op *mesos.Offer_Operation
 		understood[i] = acc.agent.taskForAgent(info)
 	}
 	acc.consume(resources.New(consumed...))
+	acc.m.prepareRouter(ctx, acc.agent, tasks[0])
 	ctx.Send(acc.agent.pid, &wire.RunTaskGroup{
 		Framework:            acc.framework.info,
 		Executor:             acc.agent.executorForAgent(executor),

@@ -15,8 +15,8 @@ import (
 )
 
 // The network "troupe" has no effect, and nothing is stored for it, until a framework joins it. This file handles
-// frameworks and readers, network_launch.go their tasks, network_hosts.go the range and the blocks, and network_table.go the
-// distribution of the table.
+// frameworks and readers, network_launch.go their tasks, network_hosts.go the range and the blocks, network_table.go the
+// distribution of the table, and network_groups.go the part of it that each router gets.
 
 // network is the master's state of the network "troupe".
 type network struct {
@@ -54,7 +54,13 @@ type router struct {
 	claim netip.Addr
 	// hasMembers means that the table contains all its members.
 	hasMembers bool
-	needsTable bool
+	// partial is UpdateRouter.partial.
+	partial bool
+	// needsTable means that it waits for a snapshot, and subscribed that it gets the changes after one, for its sorted groups.
+	needsTable, subscribed bool
+	groups                 []string
+	// number is that of the last change that it was sent.
+	number uint64
 	// hostsDigest identifies the hosts that it had when it asked for the table; 0 after the response.
 	hostsDigest uint64
 }
@@ -82,6 +88,8 @@ func (m *Master) receiveNetwork(ctx actors.Context, msg actors.Message) bool {
 		} else {
 			m.network.pause = 0
 		}
+	case *local.RouterGroupsDue:
+		m.reviewGroups(ctx)
 	case *wire.ProbePort:
 		m.probePort(ctx, msg)
 	case *wire.PortProbed:
@@ -206,11 +214,13 @@ func (m *Master) whyClosed(id string) string {
 		return whyNoRouter(r.report)
 	case n.addressRange == "":
 		return ""
-	case n.blocks[id] == nil && len(n.blocks) >= routing.MaxHosts:
-		return fmt.Sprintf("all %d blocks of addresses belong to other agents", routing.MaxHosts)
+	case !n.fitsRange(r):
+		return "its version of Troupe supports only a /14 in --network_range; upgrade it"
+	case n.blocks[id] == nil && len(n.blocks) >= routing.MaxHosts(n.prefix()):
+		return fmt.Sprintf("all %d blocks of addresses belong to other agents; set a larger --network_range on all masters", len(n.blocks))
 	case n.blocks[id].GetPublicKey() == nil:
 		return "another agent has the same WireGuard key"
-	case n.table.Hosts[id] == nil:
+	case n.table.Hosts.Get(id) == nil:
 		return "its block of addresses is being stored"
 	case n.table.CountOn(id) >= routing.MaxMembers:
 		return fmt.Sprintf("all its %d addresses are in use", routing.MaxMembers)
@@ -233,7 +243,7 @@ func (m *Master) showNetwork(withTable bool) *routing.Network {
 	}
 	for _, id := range slices.Sorted(maps.Keys(states)) {
 		state := states[id]
-		state.AgentId, state.Host, state.Members, state.Refusal = id, n.table.Hosts[id], uint32(n.table.CountOn(id)), m.whyClosed(id)
+		state.AgentId, state.Host, state.Members, state.Refusal = id, n.table.Hosts.Get(id), uint32(n.table.CountOn(id)), m.whyClosed(id)
 		if r := n.routers.Get(id); r != nil {
 			state.Report = r.report
 		}

@@ -1,7 +1,6 @@
 package master
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -50,11 +49,16 @@ func (m *Master) recoverNetwork(ctx actors.Context, stored *routing.Allocation) 
 	n.publishHosts(stored)
 }
 
+// prefix returns the range; an invalid one until the network is used.
+func (n *network) prefix() netip.Prefix {
+	whole, _ := netip.ParsePrefix(n.addressRange)
+	return whole
+}
+
 // indexOf returns the index of a block; -1 if it is not in the range.
 func (n *network) indexOf(block string) int {
-	whole, _ := netip.ParsePrefix(n.addressRange)
 	parsed, _ := netip.ParsePrefix(block)
-	return routing.BlockIndex(whole, parsed.Addr())
+	return routing.BlockIndex(n.prefix(), parsed.Addr())
 }
 
 // whyNoRouter returns why the sender of a report can't be a host; empty if it can.
@@ -72,6 +76,11 @@ func whyNoRouter(report *routing.RouterReport) string {
 	return ""
 }
 
+// fitsRange reports whether a router can use the range.
+func (n *network) fitsRange(r *router) bool {
+	return r.partial || n.prefix().Bits() == routing.DefaultRangeBits
+}
+
 // routerOf returns the router of the agent that sent the current message; nil if the agent is not registered.
 func (m *Master) routerOf(ctx actors.Context, id string) *router {
 	if m.agentAt(ctx, id) == nil || m.config.GetNetworkRange() == "" {
@@ -80,6 +89,8 @@ func (m *Master) routerOf(ctx actors.Context, id string) *router {
 	r := m.network.routers.Get(id)
 	if r == nil || r.pid != ctx.Sender() {
 		r = &router{pid: ctx.Sender()}
+		m.network.feed.Unsubscribe(id)
+		m.network.requested.Delete(id)
 		m.network.routers.Set(id, r)
 	}
 	return r
@@ -91,13 +102,13 @@ func (m *Master) updateRouter(ctx actors.Context, msg *wire.UpdateRouter) {
 		return
 	}
 	if msg.NeedsTable || r.report == nil {
-		r.needsTable, r.hostsDigest = true, msg.HostsDigest
+		r.hostsDigest = msg.HostsDigest
+		n.restart(msg.AgentId, r)
 	}
 	if r.report = msg.Report; proto.Size(msg.Report) > maxReportSize {
 		r.report = &routing.RouterReport{Unavailable: fmt.Sprintf("its report exceeds %d bytes", maxReportSize)}
 	}
-	r.certificate = msg.Certificate
-	n.reopen, n.requested = true, n.requested || r.needsTable
+	r.certificate, r.partial, n.reopen = msg.Certificate, msg.Partial, true
 	if n.addressRange != "" {
 		m.admitHosts(ctx, &routing.Allocation{}, msg.AgentId)
 	}
@@ -159,9 +170,10 @@ func (n *network) routerIDs() []string {
 // admitHosts gives agents a block or updates their hosts, and stores the result together with the given change.
 func (m *Master) admitHosts(ctx actors.Context, change *routing.Allocation, ids ...string) {
 	n := &m.network
+	var used *usedByHosts // nil until a host changes
 	for _, id := range ids {
 		r, a := n.routers.Get(id), m.agents.Get(id)
-		if a == nil || whyNoRouter(r.report) != "" || n.revoked[a.pid.Address] {
+		if a == nil || whyNoRouter(r.report) != "" || !n.fitsRange(r) || n.revoked[a.pid.Address] {
 			continue
 		}
 		host := &routing.Host{
@@ -171,19 +183,27 @@ func (m *Master) admitHosts(ctx actors.Context, change *routing.Allocation, ids 
 		if proto.Equal(host, n.blocks[id]) {
 			continue
 		}
+		if used == nil {
+			used = n.usedByHosts()
+		}
 		// A host that registers with a new ID keeps its key. WireGuard identifies peers by their keys.
-		twin := n.withKey(host)
+		twin := n.blocks[used.keys[string(host.PublicKey)]]
+		if twin.GetAgentId() == id {
+			twin = nil
+		}
 		if other := m.agents.Get(twin.GetAgentId()); other != nil && other.connected {
 			continue
 		}
 		if host.Block == "" {
-			if host.Block = n.freeBlock(r.claim); host.Block == "" {
+			if host.Block = n.freeBlock(r.claim, used.blocks); host.Block == "" {
 				continue
 			}
 		}
 		if twin != nil {
 			n.setHost(change, withoutKey(twin))
 		}
+		delete(used.keys, string(n.blocks[id].GetPublicKey()))
+		used.add(host)
 		n.setHost(change, host)
 	}
 	if proto.Size(change) > 0 {
@@ -196,14 +216,24 @@ func (n *network) setHost(change *routing.Allocation, host *routing.Host) {
 	change.Hosts = append(change.Hosts, host)
 }
 
-// withKey returns another host with the same public key, or nil.
-func (n *network) withKey(host *routing.Host) *routing.Host {
-	for id, other := range n.blocks { // any order: keys are unique
-		if id != host.AgentId && bytes.Equal(other.PublicKey, host.PublicKey) {
-			return other
-		}
+// usedByHosts contains the blocks of all hosts, and their agent IDs by public key.
+type usedByHosts struct {
+	blocks map[string]bool
+	keys   map[string]string
+}
+
+func (n *network) usedByHosts() *usedByHosts {
+	used := &usedByHosts{blocks: map[string]bool{}, keys: map[string]string{}}
+	for _, host := range n.blocks { // any order: blocks and keys are unique
+		used.add(host)
 	}
-	return nil
+	return used
+}
+
+func (u *usedByHosts) add(host *routing.Host) {
+	if u.blocks[host.Block] = true; host.PublicKey != nil {
+		u.keys[string(host.PublicKey)] = host.AgentId
+	}
 }
 
 func withoutKey(host *routing.Host) *routing.Host {
@@ -212,17 +242,14 @@ func withoutKey(host *routing.Host) *routing.Host {
 
 // freeBlock returns the block of the claimed address if it is free, or else the next free one in rotation; empty if
 // there is none.
-func (n *network) freeBlock(claim netip.Addr) string {
-	whole, taken := netip.MustParsePrefix(n.addressRange), map[string]bool{}
-	for _, host := range n.blocks { // any order: the result is a set
-		taken[host.Block] = true
-	}
+func (n *network) freeBlock(claim netip.Addr, taken map[string]bool) string {
+	whole := n.prefix()
 	if index := routing.BlockIndex(whole, claim); index >= 0 && !taken[routing.Block(whole, index).String()] {
 		return routing.Block(whole, index).String()
 	}
-	for range routing.MaxHosts {
-		block := routing.Block(whole, n.nextBlock%routing.MaxHosts).String()
-		if n.nextBlock = n.nextBlock%routing.MaxHosts + 1; !taken[block] {
+	for range routing.MaxHosts(whole) {
+		block := routing.Block(whole, n.nextBlock%routing.MaxHosts(whole)).String()
+		if n.nextBlock = n.nextBlock%routing.MaxHosts(whole) + 1; !taken[block] {
 			return block
 		}
 	}
@@ -237,6 +264,7 @@ func (m *Master) releaseBlocks(ctx actors.Context) {
 			continue
 		}
 		n.routers.Delete(id)
+		n.feed.Unsubscribe(id)
 		if n.blocks[id] != nil {
 			delete(n.blocks, id)
 			change.RemovedHosts = append(change.RemovedHosts, id)
@@ -318,12 +346,16 @@ func (a *hostsChange) stored(ctx actors.Context, m *Master, _ bool) {
 }
 
 func (n *network) publishHosts(stored *routing.Allocation) {
-	n.apply(&routing.Change{Range: stored.Range, RemovedHosts: stored.RemovedHosts})
+	change, latest := &routing.Change{Range: stored.Range, RemovedHosts: slices.Clone(stored.RemovedHosts)}, map[string]*routing.Host{}
 	for _, host := range stored.Hosts {
-		if host.PublicKey == nil {
-			n.apply(&routing.Change{RemovedHosts: []string{host.AgentId}})
+		latest[host.AgentId] = host
+	}
+	for _, id := range slices.Sorted(maps.Keys(latest)) {
+		if latest[id].PublicKey == nil {
+			change.RemovedHosts = append(change.RemovedHosts, id)
 		} else {
-			n.apply(&routing.Change{Hosts: []*routing.Host{host}})
+			change.Hosts = append(change.Hosts, latest[id])
 		}
 	}
+	n.apply(change)
 }

@@ -81,7 +81,7 @@ func (m *Master) requestBlock(ctx actors.Context, f *framework, accept *schedule
 	if !found || n.addressRange == "" && m.startNetwork(ctx) != nil {
 		return false // The validation of the launch reports the reason.
 	}
-	return n.blocks[o.agent().id].GetPublicKey() != nil && n.table.Hosts[o.agent().id] == nil
+	return n.blocks[o.agent().id].GetPublicKey() != nil && n.table.Hosts.Get(o.agent().id) == nil
 }
 
 func joinsNetwork(op *mesos.Offer_Operation) bool {

@@ -9,9 +9,6 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// instanceDomain is the end of the names that list the instances of a service, as in Mesos-DNS.
-const instanceDomain = "marathon.mesos"
-
 // addressDomain is the end of names that spell an address, such as 10-108-0-2.address.mesos.
 const addressDomain = "address.mesos"
 
@@ -68,13 +65,8 @@ func (r *Router) resolveName(client *routing.Member, name string) *local.NameRes
 		}
 		return resolved
 	}
-	if app, found := strings.CutSuffix(name, "."+instanceDomain); found {
-		fullName := app + "." + routing.Domain
-		services := r.reachable(client, fullName)
-		if len(services) == 0 && len(r.table.Named(fullName)) > 0 {
-			return resolved // Mesos-DNS would reveal the instances.
-		}
-		for _, service := range services {
+	if app, found := strings.CutSuffix(name, "."+routing.InstanceDomain); found {
+		for _, service := range r.reachable(client, app+"."+routing.Domain) {
 			for _, member := range r.table.MembersOf(service.Id) {
 				if !member.Withdrawn && r.table.Endpoints[member.Instance] != nil {
 					resolved.Addresses = append(resolved.Addresses, member.Address)

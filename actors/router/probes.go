@@ -103,7 +103,7 @@ func (r *Router) updateProbes(ctx actors.Context, touched routing.Touched) {
 	if r.outdated = true; r.probeTimer == 0 && len(r.table.Hosts) > 1 {
 		// Routers start together, and two hosts that begin a handshake with each other at the same time both fail.
 		const phaseStep = 37 * time.Millisecond
-		position, _ := slices.BinarySearch(slices.Sorted(maps.Keys(r.table.Hosts)), r.agentID)
+		position, _ := r.table.Hosts.Index(r.agentID)
 		r.probeTimer = ctx.After(probeInterval+time.Duration(position)*phaseStep%probeInterval, &local.ProbesDue{})
 	}
 }
@@ -114,7 +114,7 @@ func (r *Router) reviewPeers() {
 	r.peers, r.order, r.outdated = make(map[string]*peer, len(related)), nil, false
 	own, _ := slices.BinarySearch(related, r.agentID)
 	for _, id := range slices.Concat(related[own:], related[:own]) {
-		address := routerAddress(r.table.Hosts[id])
+		address := routerAddress(r.table.Hosts.Get(id))
 		if id == r.agentID || address == "" {
 			continue
 		}
@@ -139,7 +139,7 @@ func (r *Router) peerOf(member *routing.Member) *peer {
 	if member == nil || !r.classes.isRelated(member.Address) {
 		return nil
 	}
-	return r.peers[routerAddress(r.table.Hosts[member.AgentId])]
+	return r.peers[routerAddress(r.table.Hosts.Get(member.AgentId))]
 }
 
 // takeUnlisted returns the host of the next unlisted member that is due for its probe; nil if there is none.

@@ -92,6 +92,12 @@ func (r *Router) applyTable(ctx actors.Context, msg *local.ApplyTable) {
 	if change.All || len(touched.Hosts) > 0 {
 		change.Tunnel = r.tunnel()
 	}
+	// An unrelated member may only have left this router's part of the table, and still serve the host's load balancer.
+	for _, address := range touched.Members {
+		if r.table.Members[address] == nil && r.classes.isRelated(address) {
+			change.LostMembers = append(change.LostMembers, address)
+		}
+	}
 	for _, address := range touched.Members {
 		r.classes.update(change, address, r.table.Members[address], r.agentID)
 	}
@@ -102,23 +108,9 @@ func (r *Router) applyTable(ctx actors.Context, msg *local.ApplyTable) {
 
 // tunnel returns the wanted state of the tunnel.
 func (r *Router) tunnel() *local.Tunnel {
-	own := r.table.Hosts[r.agentID]
-	tunnel := &local.Tunnel{Range: r.table.Range, Block: own.GetBlock()}
-	if own == nil {
-		return tunnel
-	}
-	byKey := map[string]*local.TunnelPeer{}
-	for _, id := range slices.Sorted(maps.Keys(r.table.Hosts)) {
-		host := r.table.Hosts[id]
-		key := string(host.PublicKey)
-		if key == string(own.PublicKey) {
-			continue
-		}
-		if byKey[key] == nil {
-			byKey[key] = &local.TunnelPeer{PublicKey: host.PublicKey}
-			tunnel.Peers = append(tunnel.Peers, byKey[key])
-		}
-		byKey[key].Endpoint, byKey[key].Blocks = host.Endpoint, append(byKey[key].Blocks, host.Block)
+	tunnel := &local.Tunnel{Range: r.table.Range}
+	if own := r.table.Hosts.Get(r.agentID); own != nil {
+		tunnel.Block, tunnel.Hosts = own.Block, r.table.Hosts
 	}
 	return tunnel
 }

@@ -24,7 +24,7 @@ type scene struct {
 	classes map[string]uint32
 	permits map[permit]bool
 	targets map[string][]string
-	peers   []*local.TunnelPeer
+	hosts   []*routing.Host
 	report  *routing.RouterReport
 }
 
@@ -54,7 +54,7 @@ func (s *scene) observe(effects actortest.Effects) actortest.Effects {
 			s.classes, s.permits, s.targets = map[string]uint32{}, map[permit]bool{}, map[string][]string{}
 		}
 		if change.Tunnel != nil {
-			s.peers = change.Tunnel.Peers
+			s.hosts = change.Tunnel.Hosts
 		}
 		for _, c := range change.Classes {
 			if s.classes[c.Address] = c.Class; c.Class == 0 {
@@ -183,6 +183,18 @@ func TestLostMembers(t *testing.T) {
 	expect(s.apply(&routing.Change{RemovedEndpoints: []string{"10.212.1.3"}}), "10.212.1.2", "10.212.1.3")
 }
 
+// The connections of a removed member end, unless it may only have left the router's part of the table.
+func TestOnlyRelatedMembersAreReset(t *testing.T) {
+	s := newScene()
+	s.apply(app("/shop/web", 1, member(0, 2, ""), member(1, 2, ""), member(1, 3, "")))
+	for _, step := range [][2]string{{"10.212.1.2", "[10.212.1.2]"}, {"10.212.0.2", "[10.212.0.2]"}, {"10.212.1.3", "[]"}} {
+		change := actortest.SentOf[*local.ChangeKernel](s.apply(&routing.Change{RemovedMembers: step[:1]}))[0]
+		if fmt.Sprint(change.LostMembers) != step[1] {
+			t.Errorf("the removal of %s resets %v", step[0], change.LostMembers)
+		}
+	}
+}
+
 // The change that admits the successor of a member also removes the former task, whose host may be unable to stop it.
 func TestReplacedWriterIsCutOff(t *testing.T) {
 	s := newScene()
@@ -218,7 +230,7 @@ func TestNames(t *testing.T) {
 		{"10.212.0.2", "no.marathon.vip.mesos.", "[]"},
 		{"10.212.0.3", "db.a.marathon.mesos.", "[10.212.0.2 10.212.1.2]"},
 		{"10.212.0.4", "db.a.marathon.vip.mesos.", "[]"},
-		{"10.212.0.4", "db.a.marathon.mesos.", "[]"},
+		{"10.212.0.4", "db.a.marathon.mesos.", "foreign"},
 		{"10.212.0.3", "other.marathon.mesos.", "foreign"},
 	} {
 		resolved := actortest.SentOf[*local.NameResolved](s.Receive(kernelPID, &local.ResolveName{Client: row[0], Name: row[1]}))[0]
@@ -307,11 +319,11 @@ func TestAddressPassesToAnotherService(t *testing.T) {
 
 func TestRemovedHostsAreNoPeers(t *testing.T) {
 	s := newScene()
-	if s.apply(&routing.Change{RemovedHosts: []string{"a1"}}); len(s.peers) != 1 || s.peers[0].Blocks[0] != "10.212.2.0/24" {
-		t.Errorf("peers: %v", s.peers)
+	if s.apply(&routing.Change{RemovedHosts: []string{"a1"}}); len(s.hosts) != 2 || s.hosts[1].Block != "10.212.2.0/24" {
+		t.Errorf("peers: %v", s.hosts)
 	}
-	if s.apply(&routing.Change{RemovedHosts: []string{"a0"}}); len(s.peers) != 0 {
-		t.Errorf("peers of a removed host: %v", s.peers)
+	if s.apply(&routing.Change{RemovedHosts: []string{"a0"}}); len(s.hosts) != 0 {
+		t.Errorf("peers of a removed host: %v", s.hosts)
 	}
 }
 

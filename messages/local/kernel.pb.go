@@ -86,8 +86,7 @@ type ChangeKernel struct {
 	Classes  []*AddressClass   `protobuf:"bytes,4,rep,name=classes" json:"classes,omitempty"`
 	Permits  []*ClassPermit    `protobuf:"bytes,5,rep,name=permits" json:"permits,omitempty"`
 	Services []*VirtualTargets `protobuf:"bytes,6,rep,name=services" json:"services,omitempty"`
-	// The addresses of instances that were given up on hosts that don't answer. Their connections are reset, like those of
-	// removed members.
+	// The addresses of members that were removed, or given up on hosts that don't answer. Their connections are reset.
 	LostMembers   []string `protobuf:"bytes,7,rep,name=lost_members,json=lostMembers" json:"lost_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -175,9 +174,10 @@ func (x *ChangeKernel) GetLostMembers() []string {
 type Tunnel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Range string                 `protobuf:"bytes,1,opt,name=range" json:"range,omitempty"`
-	// The block of this host; empty if it has none. Then there are no peers.
-	Block         string        `protobuf:"bytes,2,opt,name=block" json:"block,omitempty"`
-	Peers         []*TunnelPeer `protobuf:"bytes,3,rep,name=peers" json:"peers,omitempty"`
+	// The block of this host; empty if it has none. Then there are no hosts.
+	Block string `protobuf:"bytes,2,opt,name=block" json:"block,omitempty"`
+	// All hosts, including this one.
+	Hosts         []*routing.Host `protobuf:"bytes,4,rep,name=hosts" json:"hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -226,70 +226,9 @@ func (x *Tunnel) GetBlock() string {
 	return ""
 }
 
-func (x *Tunnel) GetPeers() []*TunnelPeer {
+func (x *Tunnel) GetHosts() []*routing.Host {
 	if x != nil {
-		return x.Peers
-	}
-	return nil
-}
-
-type TunnelPeer struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	PublicKey []byte                 `protobuf:"bytes,1,opt,name=public_key,json=publicKey" json:"public_key,omitempty"`
-	Endpoint  string                 `protobuf:"bytes,2,opt,name=endpoint" json:"endpoint,omitempty"`
-	// Several if an agent has registered with a new ID, and the former one is not removed yet.
-	Blocks        []string `protobuf:"bytes,3,rep,name=blocks" json:"blocks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TunnelPeer) Reset() {
-	*x = TunnelPeer{}
-	mi := &file_local_kernel_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TunnelPeer) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TunnelPeer) ProtoMessage() {}
-
-func (x *TunnelPeer) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TunnelPeer.ProtoReflect.Descriptor instead.
-func (*TunnelPeer) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *TunnelPeer) GetPublicKey() []byte {
-	if x != nil {
-		return x.PublicKey
-	}
-	return nil
-}
-
-func (x *TunnelPeer) GetEndpoint() string {
-	if x != nil {
-		return x.Endpoint
-	}
-	return ""
-}
-
-func (x *TunnelPeer) GetBlocks() []string {
-	if x != nil {
-		return x.Blocks
+		return x.Hosts
 	}
 	return nil
 }
@@ -299,7 +238,7 @@ func (x *TunnelPeer) GetBlocks() []string {
 type AddressClass struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Address string                 `protobuf:"bytes,1,opt,name=address" json:"address,omitempty"`
-	// 0: the address is no longer that of a member.
+	// 0: the address is no longer that of a member in the router's part of the table.
 	Class         uint32 `protobuf:"varint,2,opt,name=class" json:"class,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -307,7 +246,7 @@ type AddressClass struct {
 
 func (x *AddressClass) Reset() {
 	*x = AddressClass{}
-	mi := &file_local_kernel_proto_msgTypes[4]
+	mi := &file_local_kernel_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -319,7 +258,7 @@ func (x *AddressClass) String() string {
 func (*AddressClass) ProtoMessage() {}
 
 func (x *AddressClass) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[4]
+	mi := &file_local_kernel_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -332,7 +271,7 @@ func (x *AddressClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressClass.ProtoReflect.Descriptor instead.
 func (*AddressClass) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{4}
+	return file_local_kernel_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AddressClass) GetAddress() string {
@@ -361,7 +300,7 @@ type ClassPermit struct {
 
 func (x *ClassPermit) Reset() {
 	*x = ClassPermit{}
-	mi := &file_local_kernel_proto_msgTypes[5]
+	mi := &file_local_kernel_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +312,7 @@ func (x *ClassPermit) String() string {
 func (*ClassPermit) ProtoMessage() {}
 
 func (x *ClassPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[5]
+	mi := &file_local_kernel_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +325,7 @@ func (x *ClassPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassPermit.ProtoReflect.Descriptor instead.
 func (*ClassPermit) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{5}
+	return file_local_kernel_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ClassPermit) GetClient() uint32 {
@@ -425,7 +364,7 @@ type VirtualTargets struct {
 
 func (x *VirtualTargets) Reset() {
 	*x = VirtualTargets{}
-	mi := &file_local_kernel_proto_msgTypes[6]
+	mi := &file_local_kernel_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -437,7 +376,7 @@ func (x *VirtualTargets) String() string {
 func (*VirtualTargets) ProtoMessage() {}
 
 func (x *VirtualTargets) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[6]
+	mi := &file_local_kernel_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -450,7 +389,7 @@ func (x *VirtualTargets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualTargets.ProtoReflect.Descriptor instead.
 func (*VirtualTargets) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{6}
+	return file_local_kernel_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VirtualTargets) GetAddress() string {
@@ -494,7 +433,7 @@ type TrafficSeen struct {
 
 func (x *TrafficSeen) Reset() {
 	*x = TrafficSeen{}
-	mi := &file_local_kernel_proto_msgTypes[7]
+	mi := &file_local_kernel_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +445,7 @@ func (x *TrafficSeen) String() string {
 func (*TrafficSeen) ProtoMessage() {}
 
 func (x *TrafficSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[7]
+	mi := &file_local_kernel_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +458,7 @@ func (x *TrafficSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSeen.ProtoReflect.Descriptor instead.
 func (*TrafficSeen) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{7}
+	return file_local_kernel_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TrafficSeen) GetServers() []string {
@@ -548,7 +487,7 @@ type ProbeHosts struct {
 
 func (x *ProbeHosts) Reset() {
 	*x = ProbeHosts{}
-	mi := &file_local_kernel_proto_msgTypes[8]
+	mi := &file_local_kernel_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +499,7 @@ func (x *ProbeHosts) String() string {
 func (*ProbeHosts) ProtoMessage() {}
 
 func (x *ProbeHosts) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[8]
+	mi := &file_local_kernel_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +512,7 @@ func (x *ProbeHosts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeHosts.ProtoReflect.Descriptor instead.
 func (*ProbeHosts) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{8}
+	return file_local_kernel_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ProbeHosts) GetAddresses() []string {
@@ -600,7 +539,7 @@ type ProbeAnswered struct {
 
 func (x *ProbeAnswered) Reset() {
 	*x = ProbeAnswered{}
-	mi := &file_local_kernel_proto_msgTypes[9]
+	mi := &file_local_kernel_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +551,7 @@ func (x *ProbeAnswered) String() string {
 func (*ProbeAnswered) ProtoMessage() {}
 
 func (x *ProbeAnswered) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[9]
+	mi := &file_local_kernel_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +564,7 @@ func (x *ProbeAnswered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswered.ProtoReflect.Descriptor instead.
 func (*ProbeAnswered) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{9}
+	return file_local_kernel_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ProbeAnswered) GetAddress() string {
@@ -651,7 +590,7 @@ type ProbesDue struct {
 
 func (x *ProbesDue) Reset() {
 	*x = ProbesDue{}
-	mi := &file_local_kernel_proto_msgTypes[10]
+	mi := &file_local_kernel_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +602,7 @@ func (x *ProbesDue) String() string {
 func (*ProbesDue) ProtoMessage() {}
 
 func (x *ProbesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[10]
+	mi := &file_local_kernel_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +615,7 @@ func (x *ProbesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbesDue.ProtoReflect.Descriptor instead.
 func (*ProbesDue) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{10}
+	return file_local_kernel_proto_rawDescGZIP(), []int{9}
 }
 
 // A DNS query of a member.
@@ -692,7 +631,7 @@ type ResolveName struct {
 
 func (x *ResolveName) Reset() {
 	*x = ResolveName{}
-	mi := &file_local_kernel_proto_msgTypes[11]
+	mi := &file_local_kernel_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +643,7 @@ func (x *ResolveName) String() string {
 func (*ResolveName) ProtoMessage() {}
 
 func (x *ResolveName) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[11]
+	mi := &file_local_kernel_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +656,7 @@ func (x *ResolveName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveName.ProtoReflect.Descriptor instead.
 func (*ResolveName) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{11}
+	return file_local_kernel_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ResolveName) GetClient() string {
@@ -755,7 +694,7 @@ type NameResolved struct {
 
 func (x *NameResolved) Reset() {
 	*x = NameResolved{}
-	mi := &file_local_kernel_proto_msgTypes[12]
+	mi := &file_local_kernel_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +706,7 @@ func (x *NameResolved) String() string {
 func (*NameResolved) ProtoMessage() {}
 
 func (x *NameResolved) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[12]
+	mi := &file_local_kernel_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,7 +719,7 @@ func (x *NameResolved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameResolved.ProtoReflect.Descriptor instead.
 func (*NameResolved) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{12}
+	return file_local_kernel_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NameResolved) GetForeign() bool {
@@ -815,7 +754,7 @@ type AttachContainers struct {
 
 func (x *AttachContainers) Reset() {
 	*x = AttachContainers{}
-	mi := &file_local_kernel_proto_msgTypes[13]
+	mi := &file_local_kernel_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +766,7 @@ func (x *AttachContainers) String() string {
 func (*AttachContainers) ProtoMessage() {}
 
 func (x *AttachContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[13]
+	mi := &file_local_kernel_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +779,7 @@ func (x *AttachContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachContainers.ProtoReflect.Descriptor instead.
 func (*AttachContainers) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{13}
+	return file_local_kernel_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AttachContainers) GetCorrelation() uint64 {
@@ -876,7 +815,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_local_kernel_proto_msgTypes[14]
+	mi := &file_local_kernel_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +827,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[14]
+	mi := &file_local_kernel_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +840,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{14}
+	return file_local_kernel_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Attachment) GetId() string {
@@ -971,7 +910,7 @@ type PublishedPort struct {
 
 func (x *PublishedPort) Reset() {
 	*x = PublishedPort{}
-	mi := &file_local_kernel_proto_msgTypes[15]
+	mi := &file_local_kernel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +922,7 @@ func (x *PublishedPort) String() string {
 func (*PublishedPort) ProtoMessage() {}
 
 func (x *PublishedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[15]
+	mi := &file_local_kernel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +935,7 @@ func (x *PublishedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishedPort.ProtoReflect.Descriptor instead.
 func (*PublishedPort) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{15}
+	return file_local_kernel_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PublishedPort) GetHost() uint32 {
@@ -1052,7 +991,7 @@ type ContainersAttached struct {
 
 func (x *ContainersAttached) Reset() {
 	*x = ContainersAttached{}
-	mi := &file_local_kernel_proto_msgTypes[16]
+	mi := &file_local_kernel_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1003,7 @@ func (x *ContainersAttached) String() string {
 func (*ContainersAttached) ProtoMessage() {}
 
 func (x *ContainersAttached) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[16]
+	mi := &file_local_kernel_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1016,7 @@ func (x *ContainersAttached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainersAttached.ProtoReflect.Descriptor instead.
 func (*ContainersAttached) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{16}
+	return file_local_kernel_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ContainersAttached) GetCorrelation() uint64 {
@@ -1108,7 +1047,7 @@ type SavedRouter struct {
 
 func (x *SavedRouter) Reset() {
 	*x = SavedRouter{}
-	mi := &file_local_kernel_proto_msgTypes[17]
+	mi := &file_local_kernel_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1059,7 @@ func (x *SavedRouter) String() string {
 func (*SavedRouter) ProtoMessage() {}
 
 func (x *SavedRouter) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[17]
+	mi := &file_local_kernel_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1072,7 @@ func (x *SavedRouter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedRouter.ProtoReflect.Descriptor instead.
 func (*SavedRouter) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{17}
+	return file_local_kernel_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SavedRouter) GetFormat() uint32 {
@@ -1180,17 +1119,11 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\aclasses\x18\x04 \x03(\v2\x1a.troupe.local.AddressClassR\aclasses\x123\n" +
 	"\apermits\x18\x05 \x03(\v2\x19.troupe.local.ClassPermitR\apermits\x128\n" +
 	"\bservices\x18\x06 \x03(\v2\x1c.troupe.local.VirtualTargetsR\bservices\x12!\n" +
-	"\flost_members\x18\a \x03(\tR\vlostMembers\"d\n" +
+	"\flost_members\x18\a \x03(\tR\vlostMembers\"f\n" +
 	"\x06Tunnel\x12\x14\n" +
 	"\x05range\x18\x01 \x01(\tR\x05range\x12\x14\n" +
-	"\x05block\x18\x02 \x01(\tR\x05block\x12.\n" +
-	"\x05peers\x18\x03 \x03(\v2\x18.troupe.local.TunnelPeerR\x05peers\"_\n" +
-	"\n" +
-	"TunnelPeer\x12\x1d\n" +
-	"\n" +
-	"public_key\x18\x01 \x01(\fR\tpublicKey\x12\x1a\n" +
-	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
-	"\x06blocks\x18\x03 \x03(\tR\x06blocks\">\n" +
+	"\x05block\x18\x02 \x01(\tR\x05block\x12*\n" +
+	"\x05hosts\x18\x04 \x03(\v2\x14.troupe.routing.HostR\x05hostsJ\x04\b\x03\x10\x04\">\n" +
 	"\fAddressClass\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\rR\x05class\"W\n" +
@@ -1265,40 +1198,40 @@ func file_local_kernel_proto_rawDescGZIP() []byte {
 	return file_local_kernel_proto_rawDescData
 }
 
-var file_local_kernel_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_local_kernel_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_local_kernel_proto_goTypes = []any{
 	(*RouterConfig)(nil),       // 0: troupe.local.RouterConfig
 	(*ChangeKernel)(nil),       // 1: troupe.local.ChangeKernel
 	(*Tunnel)(nil),             // 2: troupe.local.Tunnel
-	(*TunnelPeer)(nil),         // 3: troupe.local.TunnelPeer
-	(*AddressClass)(nil),       // 4: troupe.local.AddressClass
-	(*ClassPermit)(nil),        // 5: troupe.local.ClassPermit
-	(*VirtualTargets)(nil),     // 6: troupe.local.VirtualTargets
-	(*TrafficSeen)(nil),        // 7: troupe.local.TrafficSeen
-	(*ProbeHosts)(nil),         // 8: troupe.local.ProbeHosts
-	(*ProbeAnswered)(nil),      // 9: troupe.local.ProbeAnswered
-	(*ProbesDue)(nil),          // 10: troupe.local.ProbesDue
-	(*ResolveName)(nil),        // 11: troupe.local.ResolveName
-	(*NameResolved)(nil),       // 12: troupe.local.NameResolved
-	(*AttachContainers)(nil),   // 13: troupe.local.AttachContainers
-	(*Attachment)(nil),         // 14: troupe.local.Attachment
-	(*PublishedPort)(nil),      // 15: troupe.local.PublishedPort
-	(*ContainersAttached)(nil), // 16: troupe.local.ContainersAttached
-	(*SavedRouter)(nil),        // 17: troupe.local.SavedRouter
-	nil,                        // 18: troupe.local.ContainersAttached.ErrorsEntry
+	(*AddressClass)(nil),       // 3: troupe.local.AddressClass
+	(*ClassPermit)(nil),        // 4: troupe.local.ClassPermit
+	(*VirtualTargets)(nil),     // 5: troupe.local.VirtualTargets
+	(*TrafficSeen)(nil),        // 6: troupe.local.TrafficSeen
+	(*ProbeHosts)(nil),         // 7: troupe.local.ProbeHosts
+	(*ProbeAnswered)(nil),      // 8: troupe.local.ProbeAnswered
+	(*ProbesDue)(nil),          // 9: troupe.local.ProbesDue
+	(*ResolveName)(nil),        // 10: troupe.local.ResolveName
+	(*NameResolved)(nil),       // 11: troupe.local.NameResolved
+	(*AttachContainers)(nil),   // 12: troupe.local.AttachContainers
+	(*Attachment)(nil),         // 13: troupe.local.Attachment
+	(*PublishedPort)(nil),      // 14: troupe.local.PublishedPort
+	(*ContainersAttached)(nil), // 15: troupe.local.ContainersAttached
+	(*SavedRouter)(nil),        // 16: troupe.local.SavedRouter
+	nil,                        // 17: troupe.local.ContainersAttached.ErrorsEntry
+	(*routing.Host)(nil),       // 18: troupe.routing.Host
 	(*routing.Change)(nil),     // 19: troupe.routing.Change
 }
 var file_local_kernel_proto_depIdxs = []int32{
 	2,  // 0: troupe.local.ChangeKernel.tunnel:type_name -> troupe.local.Tunnel
-	4,  // 1: troupe.local.ChangeKernel.classes:type_name -> troupe.local.AddressClass
-	5,  // 2: troupe.local.ChangeKernel.permits:type_name -> troupe.local.ClassPermit
-	6,  // 3: troupe.local.ChangeKernel.services:type_name -> troupe.local.VirtualTargets
-	3,  // 4: troupe.local.Tunnel.peers:type_name -> troupe.local.TunnelPeer
-	14, // 5: troupe.local.AttachContainers.attachments:type_name -> troupe.local.Attachment
-	15, // 6: troupe.local.Attachment.ports:type_name -> troupe.local.PublishedPort
-	18, // 7: troupe.local.ContainersAttached.errors:type_name -> troupe.local.ContainersAttached.ErrorsEntry
+	3,  // 1: troupe.local.ChangeKernel.classes:type_name -> troupe.local.AddressClass
+	4,  // 2: troupe.local.ChangeKernel.permits:type_name -> troupe.local.ClassPermit
+	5,  // 3: troupe.local.ChangeKernel.services:type_name -> troupe.local.VirtualTargets
+	18, // 4: troupe.local.Tunnel.hosts:type_name -> troupe.routing.Host
+	13, // 5: troupe.local.AttachContainers.attachments:type_name -> troupe.local.Attachment
+	14, // 6: troupe.local.Attachment.ports:type_name -> troupe.local.PublishedPort
+	17, // 7: troupe.local.ContainersAttached.errors:type_name -> troupe.local.ContainersAttached.ErrorsEntry
 	19, // 8: troupe.local.SavedRouter.table:type_name -> troupe.routing.Change
-	14, // 9: troupe.local.SavedRouter.attachments:type_name -> troupe.local.Attachment
+	13, // 9: troupe.local.SavedRouter.attachments:type_name -> troupe.local.Attachment
 	10, // [10:10] is the sub-list for method output_type
 	10, // [10:10] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
@@ -1317,7 +1250,7 @@ func file_local_kernel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_kernel_proto_rawDesc), len(file_local_kernel_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

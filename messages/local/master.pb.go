@@ -64,7 +64,7 @@ type MasterConfig struct {
 	AgentOutageTimeoutNanos int64 `protobuf:"varint,24,opt,name=agent_outage_timeout_nanos,json=agentOutageTimeoutNanos" json:"agent_outage_timeout_nanos,omitempty"`
 	// Time until an offer is rescinded while another framework wants offers; 0: never.
 	ContendedOfferTimeoutNanos int64 `protobuf:"varint,25,opt,name=contended_offer_timeout_nanos,json=contendedOfferTimeoutNanos" json:"contended_offer_timeout_nanos,omitempty"`
-	// "auto" or a /14 for the network "troupe"; empty: the cluster doesn't provide it.
+	// "auto" or a range for the network "troupe"; empty: the cluster doesn't provide it.
 	NetworkRange string `protobuf:"bytes,56,opt,name=network_range,json=networkRange" json:"network_range,omitempty"`
 	// Principals of the frameworks that may use the cluster's network and secrets; empty: all.
 	ServicePrincipals []string `protobuf:"bytes,57,rep,name=service_principals,json=servicePrincipals" json:"service_principals,omitempty"`

@@ -403,6 +403,43 @@ func (x *TableChangeDue) GetThrottle() bool {
 	return false
 }
 
+// Timer of the master: remove the groups that hosts no longer use from their routers.
+type RouterGroupsDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RouterGroupsDue) Reset() {
+	*x = RouterGroupsDue{}
+	mi := &file_local_network_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RouterGroupsDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RouterGroupsDue) ProtoMessage() {}
+
+func (x *RouterGroupsDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_network_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RouterGroupsDue.ProtoReflect.Descriptor instead.
+func (*RouterGroupsDue) Descriptor() ([]byte, []int) {
+	return file_local_network_proto_rawDescGZIP(), []int{7}
+}
+
 // Timer of the agent: stop waiting for the confirmation of a withdrawal.
 type WithdrawalDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -413,7 +450,7 @@ type WithdrawalDue struct {
 
 func (x *WithdrawalDue) Reset() {
 	*x = WithdrawalDue{}
-	mi := &file_local_network_proto_msgTypes[7]
+	mi := &file_local_network_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +462,7 @@ func (x *WithdrawalDue) String() string {
 func (*WithdrawalDue) ProtoMessage() {}
 
 func (x *WithdrawalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_network_proto_msgTypes[7]
+	mi := &file_local_network_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +475,7 @@ func (x *WithdrawalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawalDue.ProtoReflect.Descriptor instead.
 func (*WithdrawalDue) Descriptor() ([]byte, []int) {
-	return file_local_network_proto_rawDescGZIP(), []int{7}
+	return file_local_network_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WithdrawalDue) GetWithdrawal() uint64 {
@@ -457,7 +494,7 @@ type JoinNetworkDue struct {
 
 func (x *JoinNetworkDue) Reset() {
 	*x = JoinNetworkDue{}
-	mi := &file_local_network_proto_msgTypes[8]
+	mi := &file_local_network_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -469,7 +506,7 @@ func (x *JoinNetworkDue) String() string {
 func (*JoinNetworkDue) ProtoMessage() {}
 
 func (x *JoinNetworkDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_network_proto_msgTypes[8]
+	mi := &file_local_network_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -482,7 +519,7 @@ func (x *JoinNetworkDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinNetworkDue.ProtoReflect.Descriptor instead.
 func (*JoinNetworkDue) Descriptor() ([]byte, []int) {
-	return file_local_network_proto_rawDescGZIP(), []int{8}
+	return file_local_network_proto_rawDescGZIP(), []int{9}
 }
 
 var File_local_network_proto protoreflect.FileDescriptor
@@ -513,7 +550,8 @@ const file_local_network_proto_rawDesc = "" +
 	"\x02ip\x18\x02 \x01(\tR\x02ip\x12=\n" +
 	"\vcertificate\x18\x03 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\",\n" +
 	"\x0eTableChangeDue\x12\x1a\n" +
-	"\bthrottle\x18\x01 \x01(\bR\bthrottle\"/\n" +
+	"\bthrottle\x18\x01 \x01(\bR\bthrottle\"\x11\n" +
+	"\x0fRouterGroupsDue\"/\n" +
 	"\rWithdrawalDue\x12\x1e\n" +
 	"\n" +
 	"withdrawal\x18\x01 \x01(\x04R\n" +
@@ -532,7 +570,7 @@ func file_local_network_proto_rawDescGZIP() []byte {
 	return file_local_network_proto_rawDescData
 }
 
-var file_local_network_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_local_network_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_local_network_proto_goTypes = []any{
 	(*RouterChanged)(nil),        // 0: troupe.local.RouterChanged
 	(*ApplyTable)(nil),           // 1: troupe.local.ApplyTable
@@ -541,18 +579,19 @@ var file_local_network_proto_goTypes = []any{
 	(*ShowNetwork)(nil),          // 4: troupe.local.ShowNetwork
 	(*CloseTunnel)(nil),          // 5: troupe.local.CloseTunnel
 	(*TableChangeDue)(nil),       // 6: troupe.local.TableChangeDue
-	(*WithdrawalDue)(nil),        // 7: troupe.local.WithdrawalDue
-	(*JoinNetworkDue)(nil),       // 8: troupe.local.JoinNetworkDue
-	(*routing.RouterReport)(nil), // 9: troupe.routing.RouterReport
-	(*routing.Change)(nil),       // 10: troupe.routing.Change
-	(*wire.JoinNetwork)(nil),     // 11: troupe.wire.JoinNetwork
-	(*routing.Certificate)(nil),  // 12: troupe.routing.Certificate
+	(*RouterGroupsDue)(nil),      // 7: troupe.local.RouterGroupsDue
+	(*WithdrawalDue)(nil),        // 8: troupe.local.WithdrawalDue
+	(*JoinNetworkDue)(nil),       // 9: troupe.local.JoinNetworkDue
+	(*routing.RouterReport)(nil), // 10: troupe.routing.RouterReport
+	(*routing.Change)(nil),       // 11: troupe.routing.Change
+	(*wire.JoinNetwork)(nil),     // 12: troupe.wire.JoinNetwork
+	(*routing.Certificate)(nil),  // 13: troupe.routing.Certificate
 }
 var file_local_network_proto_depIdxs = []int32{
-	9,  // 0: troupe.local.RouterChanged.report:type_name -> troupe.routing.RouterReport
-	10, // 1: troupe.local.ApplyTable.change:type_name -> troupe.routing.Change
-	11, // 2: troupe.local.HandleJoinNetwork.request:type_name -> troupe.wire.JoinNetwork
-	12, // 3: troupe.local.CloseTunnel.certificate:type_name -> troupe.routing.Certificate
+	10, // 0: troupe.local.RouterChanged.report:type_name -> troupe.routing.RouterReport
+	11, // 1: troupe.local.ApplyTable.change:type_name -> troupe.routing.Change
+	12, // 2: troupe.local.HandleJoinNetwork.request:type_name -> troupe.wire.JoinNetwork
+	13, // 3: troupe.local.CloseTunnel.certificate:type_name -> troupe.routing.Certificate
 	4,  // [4:4] is the sub-list for method output_type
 	4,  // [4:4] is the sub-list for method input_type
 	4,  // [4:4] is the sub-list for extension type_name
@@ -571,7 +610,7 @@ func file_local_network_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_network_proto_rawDesc), len(file_local_network_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

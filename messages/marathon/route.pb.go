@@ -912,7 +912,7 @@ type RoutesFetched struct {
 	Term string `protobuf:"bytes,1,opt,name=term" json:"term,omitempty"`
 	// Number of the last change.
 	Number uint64 `protobuf:"varint,2,opt,name=number" json:"number,omitempty"`
-	// The routes replace all earlier ones. Otherwise, they replace only those of the same apps.
+	// The routes replace all earlier ones. Otherwise, they replace only those of the same apps, and one with only app_id is a removal.
 	Complete bool     `protobuf:"varint,3,opt,name=complete" json:"complete,omitempty"`
 	Routes   []*Route `protobuf:"bytes,4,rep,name=routes" json:"routes,omitempty"`
 	// Thumbprint of the ACME account, for answers to HTTP-01 challenges; empty: keep the last one.

@@ -18,14 +18,15 @@ const (
 	ServiceLabel  = "troupe.service"
 	InstanceLabel = "troupe.instance"
 
-	// MaxHosts is the number of blocks in a range. They are followed by the /18 of the virtual addresses.
-	MaxHosts = 960
 	// MaxMembers is the number of members in a block.
 	MaxMembers = 253
 	// MaxServices is the highest number of a service.
 	MaxServices = 1<<14 - 2
 
-	rangeBits, virtualBits, blockBits = 14, 18, 24
+	// DefaultRangeBits is the prefix length of the AutoRanges, which are the smallest ranges.
+	DefaultRangeBits = 14
+
+	largestRangeBits, virtualBits, blockBits = 10, 18, 24
 )
 
 // AutoRanges are the candidates for Auto. They avoid the built-in bridge, and the defaults of Docker, Kubernetes and the large clouds.
@@ -34,10 +35,17 @@ var AutoRanges = []string{"10.108.0.0/14", "10.196.0.0/14", "172.24.0.0/14"}
 // ParseRange parses the range of a network.
 func ParseRange(text string) (netip.Prefix, error) {
 	prefix, err := netip.ParsePrefix(text)
-	if err != nil || !prefix.Addr().Is4() || prefix.Bits() != rangeBits || prefix != prefix.Masked() || !prefix.Addr().IsGlobalUnicast() {
-		return netip.Prefix{}, fmt.Errorf("invalid network range %q: expected an IPv4 range of the size /%d, such as %s", text, rangeBits, AutoRanges[0])
+	hasSize := err == nil && prefix.Bits() >= largestRangeBits && prefix.Bits() <= DefaultRangeBits
+	if !hasSize || !prefix.Addr().Is4() || prefix != prefix.Masked() || !prefix.Addr().IsGlobalUnicast() {
+		return netip.Prefix{}, fmt.Errorf("invalid network range %q: expected an IPv4 range of a size from /%d to /%d, such as %s",
+			text, DefaultRangeBits, largestRangeBits, AutoRanges[0])
 	}
 	return prefix, nil
+}
+
+// MaxHosts returns the number of blocks in a range. They are followed by the /18 of the virtual addresses.
+func MaxHosts(network netip.Prefix) int {
+	return 1<<(blockBits-network.Bits()) - 1<<(blockBits-virtualBits)
 }
 
 // Block returns the block with an index below MaxHosts.
@@ -54,8 +62,10 @@ func BlockIndex(network netip.Prefix, address netip.Addr) int {
 	return int(binary.BigEndian.Uint32(octets[:])-binary.BigEndian.Uint32(first[:])) >> 8
 }
 
-// RangeOf returns the range that contains an IPv4 address.
-func RangeOf(address netip.Addr) netip.Prefix { return netip.PrefixFrom(address, rangeBits).Masked() }
+// RangeOf returns the range of the default size that contains an IPv4 address.
+func RangeOf(address netip.Addr) netip.Prefix {
+	return netip.PrefixFrom(address, DefaultRangeBits).Masked()
+}
 
 // RouterAddress returns the address of a block's router.
 func RouterAddress(block netip.Prefix) netip.Addr { return offset(block, 1) }
@@ -72,7 +82,7 @@ func HoldsMember(block, address string) bool {
 
 // VirtualRange returns the part of a range that contains the addresses of services.
 func VirtualRange(network netip.Prefix) netip.Prefix {
-	return netip.PrefixFrom(offset(network, MaxHosts<<8), virtualBits)
+	return netip.PrefixFrom(offset(network, MaxHosts(network)<<8), virtualBits)
 }
 
 // VirtualAddress returns the address of the service with a number.

@@ -1,4 +1,4 @@
-// Package routing contains the table of the network "troupe", which the master distributes to the routers of all
+// Package routing contains the table of the network "troupe", whose parts the master distributes to the routers of the
 // agents, and the rules for its addresses, names and groups.
 //
 //	var table routing.Table

@@ -9,6 +9,9 @@ import (
 // Domain is the end of the full names of services.
 const Domain = "marathon.vip.mesos"
 
+// InstanceDomain is the end of the names that list the instances of a service, as in Mesos-DNS.
+const InstanceDomain = "marathon.mesos"
+
 // FullName returns the name of a service that is unique among all groups: db.shop.marathon.vip.mesos for /shop/db.
 func FullName(id string) string {
 	parts := strings.Split(strings.Trim(id, "/"), "/")

@@ -49,7 +49,13 @@ func (p *Pending) Take(t *Table) *Change {
 	for _, id := range change.AllMembersOf {
 		p.members.add(t.onHost.sorted(id))
 	}
-	change.Hosts, change.RemovedHosts = split(t.Hosts, p.hosts)
+	for _, id := range slices.Sorted(maps.Keys(p.hosts)) {
+		if host := t.Hosts.Get(id); host != nil {
+			change.Hosts = append(change.Hosts, host)
+		} else {
+			change.RemovedHosts = append(change.RemovedHosts, id)
+		}
+	}
 	change.Members, change.RemovedMembers = split(t.Members, p.members)
 	if p.allServices {
 		change.Services, change.Endpoints = values(t.Services), values(t.Endpoints)

@@ -503,7 +503,7 @@ func (x *Endpoint) GetReady() bool {
 // replace those with the same key.
 type Change struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The /14 of the network; empty: unchanged.
+	// The range of the network; empty: unchanged.
 	Range string `protobuf:"bytes,1,opt,name=range" json:"range,omitempty"`
 	// `hosts` contains all hosts. Members of other hosts are removed.
 	AllHosts bool    `protobuf:"varint,2,opt,name=all_hosts,json=allHosts" json:"all_hosts,omitempty"`
@@ -511,7 +511,9 @@ type Change struct {
 	// Agent IDs. The members of these hosts are removed, too.
 	RemovedHosts []string `protobuf:"bytes,4,rep,name=removed_hosts,json=removedHosts" json:"removed_hosts,omitempty"`
 	// IDs of the agents whose members are all in `members`.
-	AllMembersOf []string  `protobuf:"bytes,5,rep,name=all_members_of,json=allMembersOf" json:"all_members_of,omitempty"`
+	AllMembersOf []string `protobuf:"bytes,5,rep,name=all_members_of,json=allMembersOf" json:"all_members_of,omitempty"`
+	// The same for the blocks in a BlockSet, which needs one bit for each host.
+	AllMembersIn []byte    `protobuf:"bytes,13,opt,name=all_members_in,json=allMembersIn" json:"all_members_in,omitempty"`
 	Members      []*Member `protobuf:"bytes,6,rep,name=members" json:"members,omitempty"`
 	// Addresses.
 	RemovedMembers []string `protobuf:"bytes,7,rep,name=removed_members,json=removedMembers" json:"removed_members,omitempty"`
@@ -521,8 +523,10 @@ type Change struct {
 	RemovedServices  []string    `protobuf:"bytes,10,rep,name=removed_services,json=removedServices" json:"removed_services,omitempty"`
 	Endpoints        []*Endpoint `protobuf:"bytes,11,rep,name=endpoints" json:"endpoints,omitempty"`
 	RemovedEndpoints []string    `protobuf:"bytes,12,rep,name=removed_endpoints,json=removedEndpoints" json:"removed_endpoints,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Whether the cluster has services, also outside the receiver's part of the table; unset: unchanged.
+	HasServices   *bool `protobuf:"varint,14,opt,name=has_services,json=hasServices" json:"has_services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Change) Reset() {
@@ -590,6 +594,13 @@ func (x *Change) GetAllMembersOf() []string {
 	return nil
 }
 
+func (x *Change) GetAllMembersIn() []byte {
+	if x != nil {
+		return x.AllMembersIn
+	}
+	return nil
+}
+
 func (x *Change) GetMembers() []*Member {
 	if x != nil {
 		return x.Members
@@ -637,6 +648,13 @@ func (x *Change) GetRemovedEndpoints() []string {
 		return x.RemovedEndpoints
 	}
 	return nil
+}
+
+func (x *Change) GetHasServices() bool {
+	if x != nil && x.HasServices != nil {
+		return *x.HasServices
+	}
+	return false
 }
 
 // The state of a host's router. It is reported before the router runs, and again after each change.
@@ -1111,13 +1129,14 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\bEndpoint\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x14\n" +
-	"\x05ready\x18\x03 \x01(\bR\x05ready\"\xf5\x03\n" +
+	"\x05ready\x18\x03 \x01(\bR\x05ready\"\xc5\x04\n" +
 	"\x06Change\x12\x14\n" +
 	"\x05range\x18\x01 \x01(\tR\x05range\x12\x1b\n" +
 	"\tall_hosts\x18\x02 \x01(\bR\ballHosts\x12*\n" +
 	"\x05hosts\x18\x03 \x03(\v2\x14.troupe.routing.HostR\x05hosts\x12#\n" +
 	"\rremoved_hosts\x18\x04 \x03(\tR\fremovedHosts\x12$\n" +
-	"\x0eall_members_of\x18\x05 \x03(\tR\fallMembersOf\x120\n" +
+	"\x0eall_members_of\x18\x05 \x03(\tR\fallMembersOf\x12$\n" +
+	"\x0eall_members_in\x18\r \x01(\fR\fallMembersIn\x120\n" +
 	"\amembers\x18\x06 \x03(\v2\x16.troupe.routing.MemberR\amembers\x12'\n" +
 	"\x0fremoved_members\x18\a \x03(\tR\x0eremovedMembers\x12!\n" +
 	"\fall_services\x18\b \x01(\bR\vallServices\x123\n" +
@@ -1125,7 +1144,8 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\x10removed_services\x18\n" +
 	" \x03(\tR\x0fremovedServices\x126\n" +
 	"\tendpoints\x18\v \x03(\v2\x18.troupe.routing.EndpointR\tendpoints\x12+\n" +
-	"\x11removed_endpoints\x18\f \x03(\tR\x10removedEndpoints\"\xaa\x02\n" +
+	"\x11removed_endpoints\x18\f \x03(\tR\x10removedEndpoints\x12(\n" +
+	"\fhas_services\x18\x0e \x01(\bB\x05\xaa\x01\x02\b\x01R\vhasServices\"\xaa\x02\n" +
 	"\fRouterReport\x12 \n" +
 	"\vunavailable\x18\x01 \x01(\tR\vunavailable\x12\x10\n" +
 	"\x03cni\x18\x02 \x01(\bR\x03cni\x12\x1a\n" +

@@ -14,10 +14,12 @@ import (
 // Table is the result of changes. The zero value is empty. Only Apply may change the fields.
 type Table struct {
 	Range     string
-	Hosts     map[string]*Host     // by agent ID
+	Hosts     Hosts
 	Members   map[string]*Member   // by address
 	Services  map[string]*Service  // by ID
 	Endpoints map[string]*Endpoint // by instance
+	// HasServices means that the cluster has services, which may all be outside this part of its table.
+	HasServices bool
 
 	// Addresses of members by agent ID, by service, by name and by volume, and IDs of services by short and full name.
 	onHost, ofService, withName, onVolume, named index
@@ -50,19 +52,22 @@ type Touched struct {
 	Targets []string
 }
 
-// Apply changes the table. Its work grows with the change and the parts that it replaces, not with the table.
+// Apply changes the table. Its work grows with the change and the parts that it replaces, not with the table. The hosts are one such part.
 //
 // The single writer of a volume displaces the writers of earlier copies on other hosts, because their agents may be unable to stop them.
 // A router therefore cuts off a replaced task in the same change that admits its successor. This works even if the master knows only the
 // successor.
 func (t *Table) Apply(change *Change) Touched {
-	if t.Hosts == nil {
-		t.Hosts, t.Members, t.Services, t.Endpoints = map[string]*Host{}, map[string]*Member{}, map[string]*Service{}, map[string]*Endpoint{}
+	if t.Members == nil {
+		t.Members, t.Services, t.Endpoints = map[string]*Member{}, map[string]*Service{}, map[string]*Endpoint{}
 		t.onHost, t.ofService, t.withName, t.onVolume, t.named = index{}, index{}, index{}, index{}, index{}
 		t.withHostname, t.withInstance, t.withNumber = index{}, index{}, index{}
 	}
 	if change.GetRange() != "" {
 		t.Range = change.GetRange()
+	}
+	if change != nil && change.HasServices != nil {
+		t.HasServices = *change.HasServices
 	}
 	var touched Touched
 	t.applyHosts(change, &touched)
@@ -112,8 +117,10 @@ func removals[E any](entries map[string]E, all bool, listed []string) []string {
 }
 
 func (t *Table) applyHosts(change *Change, touched *Touched) {
-	update(t.Hosts, removals(t.Hosts, change.GetAllHosts(), change.GetRemovedHosts()), change.GetHosts(), (*Host).GetAgentId,
-		func(id string, _, _ *Host) { touched.Hosts = append(touched.Hosts, id) })
+	if change.GetAllHosts() || len(change.GetHosts())+len(change.GetRemovedHosts()) > 0 {
+		next := t.Hosts.after(change)
+		t.Hosts, touched.Hosts = next, t.Hosts.differences(next)
+	}
 }
 
 func (t *Table) applyMembers(change *Change, touched *Touched) {
@@ -121,9 +128,16 @@ func (t *Table) applyMembers(change *Change, touched *Touched) {
 	for _, id := range change.GetAllMembersOf() {
 		removed = append(removed, t.onHost.sorted(id)...)
 	}
+	if blocks := BlockSet(change.GetAllMembersIn()); len(blocks) > 0 {
+		network, _ := netip.ParsePrefix(t.Range)
+		removed = append(removed, slices.DeleteFunc(slices.Sorted(maps.Keys(t.Members)), func(address string) bool {
+			parsed, _ := netip.ParseAddr(address)
+			return !blocks.Contains(network, parsed)
+		})...)
+	}
 	for _, id := range touched.Hosts { // A host that is gone or has another block loses its members.
-		for _, address := range t.onHost.sorted(id) {
-			if !HoldsMember(t.Hosts[id].GetBlock(), address) {
+		for address := range t.onHost[id] {
+			if !HoldsMember(t.Hosts.Get(id).GetBlock(), address) {
 				removed = append(removed, address)
 			}
 		}
@@ -211,11 +225,17 @@ func (t *Table) indexService(s *Service, change func(x index, set, key string)) 
 
 // Snapshot returns the change that makes any table equal to this one.
 func (t *Table) Snapshot() *Change {
-	return &Change{
-		Range: t.Range, AllHosts: true, Hosts: values(t.Hosts),
-		AllMembersOf: slices.Sorted(maps.Keys(t.Hosts)), Members: values(t.Members),
+	change := &Change{
+		Range: t.Range, AllHosts: true, Hosts: slices.Clone(t.Hosts), Members: values(t.Members),
 		AllServices: true, Services: values(t.Services), Endpoints: values(t.Endpoints),
 	}
+	for _, host := range t.Hosts {
+		change.AllMembersOf = append(change.AllMembersOf, host.AgentId)
+	}
+	if t.HasServices {
+		change.HasServices = new(true)
+	}
+	return change
 }
 
 func values[E any](entries map[string]E) []E {

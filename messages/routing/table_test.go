@@ -83,13 +83,39 @@ func TestWriterDisplacesThoseOfEarlierCopies(t *testing.T) {
 	}
 }
 
-func TestAddressesOfRange(t *testing.T) {
-	last := Block(testRange, MaxHosts-1)
-	got := fmt.Sprint(last, MemberAddress(last, MaxMembers-1), BlockIndex(testRange, last.Addr()), VirtualAddress(testRange, 1), VirtualAddress(testRange, MaxServices))
-	if want := "10.111.191.0/24 10.111.191.254 959 10.111.192.1 10.111.255.254"; got != want {
-		t.Errorf("got %s, expected %s", got, want)
+func TestBlockSetReplacesMembers(t *testing.T) {
+	var table Table
+	var blocks BlockSet
+	for _, host := range []int{0, 7, 8, 900} {
+		table.Apply(&Change{Range: testRange.String(), Members: []*Member{testMember(host, 0, 0), testMember(host, 1, 0)}})
+		blocks = blocks.With(testRange, Block(testRange, host).String())
 	}
-	for _, text := range []string{"10.108.0.0/16", "10.109.0.0/14", "fd00::/14", "127.0.0.0/14", "yes"} {
+	for _, host := range []int{7, 900} {
+		blocks = blocks.Without(testRange, Block(testRange, host).String())
+	}
+	touched := table.Apply(&Change{AllMembersIn: blocks, Members: []*Member{testMember(8, 1, 0)}})
+	if got := fmt.Sprint(touched.Members, len(table.Members)); got != "[10.108.0.2 10.108.0.3 10.108.8.2] 5" {
+		t.Errorf("removed and remaining members: %s", got)
+	}
+}
+
+func TestAddressesOfRange(t *testing.T) {
+	for text, want := range map[string]string{
+		AutoRanges[0]:   "10.111.191.0/24 10.111.191.254 959 10.111.192.1 10.111.255.254",
+		"10.128.0.0/10": "10.191.191.0/24 10.191.191.254 16319 10.191.192.1 10.191.255.254",
+	} {
+		network, err := ParseRange(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := Block(network, MaxHosts(network)-1)
+		got := fmt.Sprint(last, MemberAddress(last, MaxMembers-1), BlockIndex(network, last.Addr()),
+			VirtualAddress(network, 1), VirtualAddress(network, MaxServices))
+		if got != want {
+			t.Errorf("got %s, expected %s", got, want)
+		}
+	}
+	for _, text := range []string{"10.108.0.0/16", "10.128.0.0/9", "10.109.0.0/14", "fd00::/14", "127.0.0.0/14", "yes"} {
 		if _, err := ParseRange(text); err == nil {
 			t.Errorf("%s was accepted", text)
 		}

@@ -31,7 +31,9 @@ type UpdateRouter struct {
 	// That of the connection. The master's node sets it, and ignores the sender's value.
 	Certificate *routing.Certificate `protobuf:"bytes,4,opt,name=certificate" json:"certificate,omitempty"`
 	// With needs_table: the last ChangeTable.hosts_digest that the router has received, from any master; 0 if there is none.
-	HostsDigest   uint64 `protobuf:"fixed64,5,opt,name=hosts_digest,json=hostsDigest" json:"hosts_digest,omitempty"`
+	HostsDigest uint64 `protobuf:"fixed64,5,opt,name=hosts_digest,json=hostsDigest" json:"hosts_digest,omitempty"`
+	// The router works with its part of the table, and with ranges above a /14. Those of 0.4.0 don't.
+	Partial       bool `protobuf:"varint,6,opt,name=partial" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,6 +103,13 @@ func (x *UpdateRouter) GetHostsDigest() uint64 {
 	return 0
 }
 
+func (x *UpdateRouter) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 // Changes the members of the sender.
 type UpdateMembers struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -110,7 +119,7 @@ type UpdateMembers struct {
 	Members []*routing.Member `protobuf:"bytes,3,rep,name=members" json:"members,omitempty"`
 	// Addresses.
 	Removed []string `protobuf:"bytes,4,rep,name=removed" json:"removed,omitempty"`
-	// If not 0, the master responds with WithdrawalConfirmed when all connected routers have applied this change.
+	// If not 0, the master responds with WithdrawalConfirmed when the connected routers that have these members have applied this change.
 	Withdrawal    uint64 `protobuf:"varint,5,opt,name=withdrawal" json:"withdrawal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -228,9 +237,9 @@ func (x *WithdrawalConfirmed) GetWithdrawal() uint64 {
 
 type ChangeTable struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Consecutive within the term of a master. An agent that misses one asks for the table again.
+	// Consecutive for each agent, from the last change with `first`. An agent that misses one asks for the table again.
 	Number uint64 `protobuf:"varint,1,opt,name=number" json:"number,omitempty"`
-	// It contains all that the master knows, and can follow any number. It omits the hosts if the router has them.
+	// It contains all that the master knows for this router, and can follow any number. It omits the hosts if the router has them.
 	First  bool            `protobuf:"varint,2,opt,name=first" json:"first,omitempty"`
 	Change *routing.Change `protobuf:"bytes,3,opt,name=change" json:"change,omitempty"`
 	// The master waits for TableConfirmed.
@@ -738,14 +747,15 @@ var File_wire_network_proto protoreflect.FileDescriptor
 
 const file_wire_network_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire/network.proto\x12\vtroupe.wire\x1a\x15routing/routing.proto\"\xe2\x01\n" +
+	"\x12wire/network.proto\x12\vtroupe.wire\x1a\x15routing/routing.proto\"\xfc\x01\n" +
 	"\fUpdateRouter\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x124\n" +
 	"\x06report\x18\x02 \x01(\v2\x1c.troupe.routing.RouterReportR\x06report\x12\x1f\n" +
 	"\vneeds_table\x18\x03 \x01(\bR\n" +
 	"needsTable\x12=\n" +
 	"\vcertificate\x18\x04 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\x12!\n" +
-	"\fhosts_digest\x18\x05 \x01(\x06R\vhostsDigest\"\xa8\x01\n" +
+	"\fhosts_digest\x18\x05 \x01(\x06R\vhostsDigest\x12\x18\n" +
+	"\apartial\x18\x06 \x01(\bR\apartial\"\xa8\x01\n" +
 	"\rUpdateMembers\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x120\n" +

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 const (
@@ -69,6 +70,9 @@ func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	response := s.answer(client, query)
 	if response == nil {
 		response = s.search(s.upstreamOf(client), transport, query)
+		if s.revealsInstances(response) {
+			response = new(dns.Msg).SetRcode(query, dns.RcodeNameError)
+		}
 	}
 	if response.Compress = true; transport == "udp" {
 		size := dns.MinMsgSize
@@ -108,6 +112,18 @@ func (s *nameServer) answer(client string, query *dns.Msg) *dns.Msg {
 		}
 	}
 	return response
+}
+
+// revealsInstances reports whether Mesos-DNS lists instances on the network. The router itself answers for those that the client may reach.
+func (s *nameServer) revealsInstances(response *dns.Msg) bool {
+	return slices.ContainsFunc(response.Answer, func(record dns.RR) bool {
+		found, isAddress := record.(*dns.A)
+		if !isAddress || !dns.IsSubDomain(routing.InstanceDomain+".", found.Hdr.Name) {
+			return false
+		}
+		address, _ := netip.AddrFromSlice(found.A.To4())
+		return s.network.Load().Contains(address)
+	})
 }
 
 // reversedAddress returns the address in a name like 2.0.212.10.in-addr.arpa.; an invalid one for other names.

@@ -80,15 +80,16 @@ func (k *kernel) change(change *local.ChangeKernel) {
 		if block, _ := netip.ParsePrefix(change.Tunnel.Block); network.Contains(block.Addr()) {
 			k.network, k.block = network, block
 		}
-		k.tunnel.setPeers(change.Tunnel.Peers)
+		k.tunnel.setPeers(change.Tunnel.Hosts, change.Tunnel.Block)
 	}
 	if change.All {
 		k.filter.clearTable()
 	}
 	for _, class := range change.Classes {
 		if address, ok := parseAddress(class.Address); ok {
-			k.filter.setClass(address, class.Class)
-			k.flows.setRemoved(address, class.Class == 0)
+			if k.filter.setClass(address, class.Class); class.Class != 0 {
+				k.flows.setRemoved(address, false)
+			}
 		}
 	}
 	for _, member := range change.LostMembers {

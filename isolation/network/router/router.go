@@ -160,7 +160,7 @@ func (r *Router) Join(ctx context.Context, joining *local.Attachment) (gateway n
 	defer cancel()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	block := func() string { return r.table.Hosts[r.agentID].GetBlock() }
+	block := func() string { return r.table.Hosts.Get(r.agentID).GetBlock() }
 	if !r.await(ctx, func() bool {
 		return r.table.Members[joining.Address] != nil && routing.HoldsMember(block(), joining.Address)
 	}) {
@@ -180,6 +180,14 @@ func (r *Router) Join(ctx context.Context, joining *local.Attachment) (gateway n
 		return gateway, errors.New(problem)
 	}
 	return gateway, nil
+}
+
+// Range returns the range of the network; an invalid one until the router has a table.
+func (r *Router) Range() netip.Prefix {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	network, _ := routing.ParseRange(r.table.Range)
+	return network
 }
 
 func validate(a *local.Attachment) error {

@@ -32,7 +32,7 @@ const lingerTime = 3 * time.Second
 func (r *Router) isNeeded() bool { return r.hasWork() || r.lingers }
 
 func (r *Router) hasWork() bool {
-	return len(r.table.Services) > 0 || r.table.CountOn(r.agentID) > 0 || len(r.attachments) > 0
+	return r.table.HasServices || len(r.table.Services) > 0 || r.table.CountOn(r.agentID) > 0 || len(r.attachments) > 0
 }
 
 // linger keeps the router until it has had no work for lingerTime.

@@ -17,7 +17,6 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -78,18 +77,14 @@ type wireGuard interface {
 	close()
 }
 
-func (t *tunnel) setPeers(peers []*local.TunnelPeer) {
+// setPeers makes a peer of each host, except the one with the own block.
+func (t *tunnel) setPeers(hosts []*routing.Host, ownBlock string) {
 	t.wanted, t.isCurrent = map[wgtypes.Key]peer{}, false
-	for _, given := range peers {
-		var p peer
-		for _, text := range given.Blocks {
-			if block, _ := netip.ParsePrefix(text); block.Addr().Is4() {
-				p.blocks = append(p.blocks, block)
-			}
-		}
-		p.endpoint, _ = netip.ParseAddrPort(given.Endpoint) // Without one, the peer can still connect to this host.
-		if key, err := wgtypes.NewKey(given.PublicKey); err == nil && len(p.blocks) > 0 {
-			t.wanted[key] = p
+	for _, host := range hosts {
+		block, _ := netip.ParsePrefix(host.Block)
+		endpoint, _ := netip.ParseAddrPort(host.Endpoint) // Without one, the peer can still connect to this host.
+		if key, err := wgtypes.NewKey(host.PublicKey); err == nil && block.Addr().Is4() && host.Block != ownBlock {
+			t.wanted[key] = peer{endpoint, append(t.wanted[key].blocks, block)}
 		}
 	}
 }

@@ -23,6 +23,7 @@ type Cluster struct {
 	members      []*quorumMember // one per master with a built-in quorum; otherwise empty
 	cloned       bool            // the hosts of masters are clones of one image
 	Agents       []*AgentHost
+	routers      map[string]*AgentHost // by the last address of their routers
 	frameworks   []*FrameworkHost
 	operators    *operators
 	Storm        *Storm
@@ -40,7 +41,7 @@ func New(options Options) (*Cluster, error) {
 	if err := options.validateSizes(); err != nil {
 		return nil, err
 	}
-	c := &Cluster{coordination: coordination.New(0)}
+	c := &Cluster{coordination: coordination.New(0), routers: map[string]*AgentHost{}}
 	c.sets, c.guests = newSetChecker(c), &guestWatch{cluster: c}
 	options.Recorders = slices.Concat([]actors.Recorder{c.guests}, options.Recorders, []actors.Recorder{c.sets}) // A refusal explains other failures.
 	c.Options = options

@@ -64,7 +64,7 @@ func TestMemberTakesNameOfDeletedApp(t *testing.T) {
 	change.Changes = append(change.Changes, &pb.AppChange{Kind: pb.AppChange_DELETE, App: &pb.App{Id: new("/shop/db-1")}})
 	ask[*pb.AppsChanged](s, s.marathon.Node, frameworkName, change)
 	s.pass(2 * time.Minute)
-	if h := s.Agents[0]; h.table().Services["/shop/db-1"].GetHostname() != "db-1" || len(h.routesTo("/shop/db-1")) != 1 {
+	if h := s.routerOf("/shop/db-1"); h.table().Services["/shop/db-1"].GetHostname() != "db-1" || len(h.routesTo("/shop/db-1")) != 1 {
 		t.Errorf("the services are %v, and the routes %v", h.table().Services, h.router.routes)
 	}
 }

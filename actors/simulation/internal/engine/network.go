@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/master"
 	"github.com/troupe-project/troupe/actors/router"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
@@ -20,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/machine"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 const kernelKind actors.Kind = "kernel"
@@ -72,6 +74,9 @@ func (k kernel) Receive(ctx actors.Context, msg actors.Message) {
 		if msg.All {
 			clear(own.routes)
 		}
+		if msg.Tunnel != nil {
+			k.cluster.routers[k.host.routerAddress()] = k.host
+		}
 		for _, service := range msg.Services {
 			if own.routes[service.Address] = service.Targets; service.Removed {
 				delete(own.routes, service.Address)
@@ -81,8 +86,8 @@ func (k kernel) Receive(ctx actors.Context, msg actors.Message) {
 			ctx.Reply(&local.TableApplied{Correlation: msg.Correlation})
 		}
 	case *local.ProbeHosts:
-		for _, other := range k.cluster.Agents {
-			if address := other.routerAddress(); other.Running() && slices.Contains(slices.Concat(msg.Addresses, msg.Small), address) {
+		for _, address := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(msg.Addresses, msg.Small)))) {
+			if other := k.cluster.routers[address]; other != nil && other.Running() && other.routerAddress() == address {
 				ctx.Reply(&local.ProbeAnswered{Address: address, Large: slices.Contains(msg.Addresses, address)})
 			}
 		}
@@ -100,7 +105,7 @@ func (h *AgentHost) routerAddress() string {
 	if h.router.actor == nil {
 		return ""
 	}
-	_, block, err := net.ParseCIDR(h.router.actor.Table().Hosts[h.Machine.AgentID()].GetBlock())
+	_, block, err := net.ParseCIDR(h.router.actor.Table().Hosts.Get(h.Machine.AgentID()).GetBlock())
 	if err != nil {
 		return ""
 	}
@@ -111,8 +116,9 @@ func (h *AgentHost) routerAddress() string {
 // networkChecker checks the guarantees of the network "troupe":
 //
 //   - No two containers have the same address at the same time.
-//   - Without faults, no router has a route to an instance when it is killed.
-//   - After faults, all routers have the same table, with a route to each running instance and to no other.
+//   - Without faults, no container has a route to an instance when it is killed.
+//   - After faults, all routers have the same hosts, and all that concerns their containers, with a route to each running instance of it.
+//     They have nothing outdated.
 type networkChecker struct {
 	cluster *Cluster
 	err     error
@@ -121,6 +127,8 @@ type networkChecker struct {
 	difference string
 	// removed contains the agents whose blocks are free again. No router reaches the containers that still run there.
 	removed map[string]bool
+	// published contains the services and endpoints that masters have received.
+	published routing.Table
 }
 
 func (n *networkChecker) fail(format string, args ...any) {
@@ -148,8 +156,23 @@ func (n *networkChecker) Record(life actors.Life) actors.Tape {
 		return containerTape{checker: n, address: life.Self.Address}
 	case coordination.RegistrarKind:
 		return blockTape{checker: n}
+	case master.Kind:
+		return serviceTape{checker: n}
 	}
 	return actors.Silence{}
+}
+
+// serviceTape watches what Marathon publishes.
+type serviceTape struct {
+	actors.Silence
+	checker *networkChecker
+}
+
+// Received implements actors.Tape.
+func (t serviceTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
+	if request, ok := msg.(*wire.JoinNetwork); ok {
+		t.checker.published.Apply(request.Services)
+	}
 }
 
 // blockTape watches which agents leave the network.
@@ -197,10 +220,20 @@ func (t containerTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg a
 
 func (n *networkChecker) checkWithdrawn(killed *routing.Member) {
 	for _, h := range n.cluster.Agents {
-		if killed != nil && h.targets()[killed.Address] {
+		if killed != nil && h.isRelated(killed.Groups) && h.targets()[killed.Address] {
 			n.fail("%s is killed while %s still routes to it", killed.Instance, h.Hostname)
 		}
 	}
+}
+
+// isRelated reports whether a container of the host can exchange packets with one in these groups.
+func (h *AgentHost) isRelated(groups []string) bool {
+	for _, own := range h.Machine.Members() { // any order: one is sufficient
+		if routing.Reaches(own.Groups, groups) || routing.Reaches(groups, own.Groups) {
+			return true
+		}
+	}
+	return false
 }
 
 // targets returns the addresses to which the host's kernel has routes.
@@ -244,30 +277,54 @@ func (n *networkChecker) compare() string {
 	for _, h := range hosts {
 		present[h.Machine.AgentID()] = true
 	}
-	var first *routing.Change
 	for _, h := range hosts {
-		table := h.router.actor.Table().Snapshot()
-		// Only routers that knew the members of a lost agent keep them.
-		table.Members = slices.DeleteFunc(table.Members, func(m *routing.Member) bool { return !present[m.AgentId] })
-		if first == nil {
-			first = table
+		own, first := h.router.actor.Table(), hosts[0].router.actor.Table()
+		if own.Range != first.Range || !proto.Equal(&routing.Change{Hosts: own.Hosts}, &routing.Change{Hosts: first.Hosts}) {
+			return fmt.Sprintf("%s has the hosts %v, but %s has %v", hosts[0].Hostname, first.Hosts, h.Hostname, own.Hosts)
 		}
-		if !proto.Equal(first, table) {
-			return fmt.Sprintf("%s has %v, but %s has %v", hosts[0].Hostname, first, h.Hostname, table)
+		if difference := cmp.Or(n.compareServices(h), h.compareMembers(members, present)); difference != "" {
+			return h.Hostname + " " + difference
 		}
-		if len(table.Members) != len(members) {
-			return fmt.Sprintf("%s has %d members for %d containers: %v", h.Hostname, len(table.Members), len(members), table.Members)
+	}
+	return ""
+}
+
+// compareServices returns a difference between a router and Marathon.
+func (n *networkChecker) compareServices(h *AgentHost) string {
+	table, want := h.router.actor.Table(), n.published.Snapshot()
+	want.Services = slices.DeleteFunc(want.Services, func(s *routing.Service) bool { return table.Services[s.Id] == nil && !h.isRelated(s.Groups) })
+	want.Endpoints = slices.DeleteFunc(want.Endpoints, func(e *routing.Endpoint) bool { return table.Services[e.Service] == nil })
+	got := table.Snapshot()
+	if !proto.Equal(&routing.Change{Services: got.Services, Endpoints: got.Endpoints}, &routing.Change{Services: want.Services, Endpoints: want.Endpoints}) {
+		return fmt.Sprintf("has %v and %v instead of %v and %v", got.Services, got.Endpoints, want.Services, want.Endpoints)
+	}
+	if len(n.published.Services) > 0 && !table.HasServices {
+		return "doesn't know that the cluster has services"
+	}
+	return ""
+}
+
+// compareMembers returns a difference between a router and all containers. present contains the IDs of the running agents.
+func (h *AgentHost) compareMembers(containers map[string]*routing.Member, present map[string]bool) string {
+	table, targets := h.router.actor.Table(), h.targets()
+	for _, member := range table.Snapshot().Members {
+		// Routers that knew the members of a lost agent keep them.
+		if container := containers[member.Address]; present[member.AgentId] && (container == nil || !slices.Equal(container.Groups, member.Groups)) {
+			return fmt.Sprintf("has the member %v for the container %v", member, container)
 		}
-		targets := h.targets()
-		for _, address := range slices.Sorted(maps.Keys(members)) {
-			if member := members[address]; member.Service != "" && !targets[address] {
-				return fmt.Sprintf("%s has no route to %s at %s", h.Hostname, member.Instance, address)
-			}
-			delete(targets, address)
+	}
+	for _, address := range slices.Sorted(maps.Keys(containers)) {
+		switch container := containers[address]; {
+		case !h.isRelated(container.Groups):
+		case table.Members[address] == nil:
+			return fmt.Sprintf("lacks the member %s at %s", container.Instance, address)
+		case container.Service != "" && !targets[address]:
+			return fmt.Sprintf("has no route to %s at %s", container.Instance, address)
 		}
-		if len(targets) > 0 {
-			return fmt.Sprintf("%s has routes to stopped instances at %v", h.Hostname, slices.Sorted(maps.Keys(targets)))
-		}
+		delete(targets, address)
+	}
+	if len(targets) > 0 {
+		return fmt.Sprintf("has routes to stopped instances at %v", slices.Sorted(maps.Keys(targets)))
 	}
 	return ""
 }

@@ -62,10 +62,10 @@ func TestNamesInGroups(t *testing.T) {
 			t.Errorf("%s resolves %s to %q, expected %q", c[0], c[1], got, c[2])
 		}
 	}
-	if members := s.Agents[0].table().MembersOf("/shop/db"); len(members) != 1 {
+	if members := s.routerOf("/shop/db").table().MembersOf("/shop/db"); len(members) != 1 {
 		t.Errorf("members of /shop/db: %v", members)
 	}
-	want := &pb.ServiceNames{Address: s.Agents[0].virtual("/shop/db"), Names: []string{"db", "postgres", "pg_1", "db.shop.marathon.vip.mesos"}, Groups: []string{"/shop"}}
+	want := &pb.ServiceNames{Address: s.routerOf("/shop/db").virtual("/shop/db"), Names: []string{"db", "postgres", "pg_1", "db.shop.marathon.vip.mesos"}, Groups: []string{"/shop"}}
 	if got := s.app("/shop/db").Names; !proto.Equal(got, want) {
 		t.Errorf("names: %v, expected %v", got, want)
 	}
@@ -77,7 +77,7 @@ func TestReleaseIsClient(t *testing.T) {
 	s.run("/shop/db", 1, "", "")
 	s.put("/shop/web", `"release": {"cmd": "sleep 20"}`, "")
 	s.pass(10 * time.Second)
-	if h := s.Agents[0]; s.resolves("shop_web", "db") != "/shop/db" || len(h.table().MembersOf("/shop/web")) > 0 {
+	if h := s.routerOf("/shop/db"); s.resolves("shop_web", "db") != "/shop/db" || len(h.table().MembersOf("/shop/web")) > 0 {
 		t.Errorf("during the release: %v", h.table().Snapshot())
 	}
 	s.awaitTargets("/shop/web", 1)
@@ -97,7 +97,7 @@ func TestInvalidNetworkLabels(t *testing.T) {
 // The address of an app stays through a replacement, zero instances, and a restart of Marathon and the master.
 func TestStableAddress(t *testing.T) {
 	s := newScene(t, 3)
-	s.run("/other", 1, "", "")
+	s.runClients()
 	s.run("/db", 3, `"instances": 3`, "")
 	h := s.Agents[0]
 	address, before := h.virtual("/db"), h.routesTo("/db")
@@ -121,6 +121,7 @@ func TestStableAddress(t *testing.T) {
 // Running instances get connections only while none is ready.
 func TestReadyInstancesFirst(t *testing.T) {
 	s := newScene(t, 2)
+	s.runClients()
 	s.unhealthy = func(string) bool { return true }
 	s.run("/db", 3, `"instances": 3, `+checked, "")
 	ready := s.app("/db").Tasks[1].GetId()
@@ -138,6 +139,7 @@ func TestReadyInstancesFirst(t *testing.T) {
 // instance is withdrawn before its kill.
 func TestUpdateAndDrainKeepTargets(t *testing.T) {
 	s := newScene(t, 3)
+	s.runClients()
 	s.run("/web", 3, `"instances": 3, `+checked, "")
 	replace := func(old []string) {
 		t.Helper()
@@ -202,22 +204,23 @@ func TestMemberSkipsThePause(t *testing.T) {
 // A router that doesn't confirm delays a kill by two seconds.
 func TestWithdrawalTimeout(t *testing.T) {
 	s := newScene(t, 2, withFaults)
+	s.runClients()
 	s.run("/web", 1, "", "")
 	h := s.hostOf(s.Agents[0].routesTo("/web")[0])
 	s.other(h).Freeze()
 	s.put("/web", `"instances": 0`, "")
 	s.pass(routing.WithdrawalTimeout - 100*time.Millisecond)
-	if len(h.Machine.Members()) != 1 || len(h.routesTo("/web")) != 0 {
+	if len(h.Machine.Members()) != 2 || len(h.routesTo("/web")) != 0 {
 		t.Fatalf("containers %v, routes %v", h.Machine.Members(), h.routesTo("/web"))
 	}
-	s.await("the kill", 300*time.Millisecond, func() bool { return len(h.Machine.Members()) == 0 })
+	s.await("the kill", 300*time.Millisecond, func() bool { return len(h.Machine.Members()) == 1 })
 }
 
 // An instance that was replaced while its host was cut off gets no connection when the host returns.
 func TestReplacedInstanceStaysOut(t *testing.T) {
 	s := newScene(t, 2)
 	s.run("/db", 1, `"cmd": "trap '' TERM; sleep infinity", "taskKillGracePeriodSeconds": 30`, "")
-	old := s.Agents[0].routesTo("/db")[0]
+	old := s.routerOf("/db").routesTo("/db")[0]
 	lost := s.hostOf(old)
 	h := s.other(lost)
 	for _, link := range s.linksToMasters(lost) {
@@ -231,7 +234,7 @@ func TestReplacedInstanceStaysOut(t *testing.T) {
 		}
 		return len(lost.Machine.Members()) == 0
 	})
-	if !slices.Equal(lost.routesTo("/db"), h.routesTo("/db")) {
+	if slices.Contains(lost.routesTo("/db"), old) {
 		t.Errorf("the returned host routes to %v", lost.routesTo("/db"))
 	}
 }
@@ -295,13 +298,14 @@ func TestRangeAvoidsRoutes(t *testing.T) {
 func TestRangeChanges(t *testing.T) {
 	s := newScene(t, 2, withFaults)
 	s.run("/db", 2, `"instances": 2`, "")
-	s.Options.MasterConfig.NetworkRange = "10.40.0.0/14"
+	s.Options.MasterConfig.NetworkRange = "10.48.0.0/12"
 	s.Masters[0].Crash()
 	s.Masters[0].Restart()
 	s.await("instances in the new range", 2*time.Minute, func() bool {
-		return len(s.Agents[0].router.routes["10.43.192.1"]) == 2 && len((&networkChecker{cluster: s.Cluster}).members()) == 2
+		h := s.routerOf("/db")
+		return h != nil && len(h.router.routes["10.63.192.1"]) == 2 && len((&networkChecker{cluster: s.Cluster}).members()) == 2
 	})
-	if targets := s.Agents[0].routesTo("/db"); !strings.HasPrefix(targets[0], "10.40.") || !strings.HasPrefix(targets[1], "10.40.") {
+	if targets := s.routerOf("/db").routesTo("/db"); !strings.HasPrefix(targets[0], "10.48.") || !strings.HasPrefix(targets[1], "10.48.") {
 		t.Errorf("targets %v", targets)
 	}
 }
@@ -351,7 +355,7 @@ func TestFullBlock(t *testing.T) {
 func TestIdleMembership(t *testing.T) {
 	s := newScene(t, 2)
 	s.run("/db", 1, spread, "")
-	free := s.other(s.hostOf(s.Agents[0].routesTo("/db")[0]))
+	free := s.other(s.hostOf(s.routerOf("/db").routesTo("/db")[0]))
 	s.report(free, func(r *routing.RouterReport) { r.Unavailable = "the kernel has no nftables" })
 	s.pass(20 * time.Second)
 	s.joins = 0
@@ -371,21 +375,21 @@ func TestRevokedHost(t *testing.T) {
 	s.run("/db", 2, `"instances": 2, `+spread, "")
 	h, revoked := s.Agents[0], s.Agents[1]
 	id := revoked.Machine.AgentID()
-	block := h.table().Hosts[id].Block
+	block := h.table().Hosts.Get(id).Block
 	ask[*local.CallAnswered](s, s.Leader(), "master", &local.CloseTunnel{Hostname: revoked.Hostname})
 	s.report(revoked, func(r *routing.RouterReport) { r.PublicKey[0]++ })
-	if h.table().Hosts[id] != nil || len(h.routesTo("/db")) != 1 {
+	if h.table().Hosts.Get(id) != nil || len(h.routesTo("/db")) != 1 {
 		t.Fatalf("hosts %v, routes %v", h.table().Hosts, h.routesTo("/db"))
 	}
 	revoked.Crash()
 	s.Masters[0].Crash()
 	s.Masters[0].Restart()
-	if s.pass(40 * time.Second); h.table().Hosts[id] != nil {
+	if s.pass(40 * time.Second); h.table().Hosts.Get(id) != nil {
 		t.Fatal("the host is back after a failover")
 	}
 	revoked.Restart()
-	if s.awaitTargets("/db", 2); h.table().Hosts[id].GetBlock() != block {
-		t.Errorf("host %v, expected the block %s", h.table().Hosts[id], block)
+	if s.awaitTargets("/db", 2); h.table().Hosts.Get(id).GetBlock() != block {
+		t.Errorf("host %v, expected the block %s", h.table().Hosts.Get(id), block)
 	}
 }
 
@@ -460,9 +464,8 @@ func TestFirstTaskStartsNetwork(t *testing.T) {
 	if statuses["kept"].GetState() != mesos.TaskState_TASK_RUNNING || statuses["killed"].GetState() != mesos.TaskState_TASK_KILLED {
 		t.Fatal(statuses)
 	}
-	for _, h := range s.Agents {
-		if table := h.table(); len(table.Members) != 1 || len(table.ResolveMembers([]string{"/"}, "kept")) != 1 {
-			t.Errorf("the table of %s: %v", h.Hostname, table.Snapshot())
-		}
+	h := s.hostOf(s.network().Table.Members[0].Address)
+	if table := h.table(); len(table.Members) != 1 || len(table.ResolveMembers([]string{"/"}, "kept")) != 1 {
+		t.Errorf("the table of %s: %v", h.Hostname, table.Snapshot())
 	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -164,7 +165,7 @@ func (s *scene) put(id, fields, labels string) {
 	ask[*pb.AppsChanged](s, s.marathon.Node, frameworkName, s.definition(id, fields, labels))
 }
 
-// run creates an app, and waits until all routers have this number of targets for it.
+// run creates an app, and waits until the routers of its groups have this number of targets for it.
 func (s *scene) run(id string, targets int, fields, labels string) {
 	s.t.Helper()
 	s.put(id, fields, labels)
@@ -174,11 +175,28 @@ func (s *scene) run(id string, targets int, fields, labels string) {
 func (s *scene) awaitTargets(id string, n int) {
 	s.t.Helper()
 	s.await("routes to the instances of "+id, 3*time.Minute, func() bool {
-		return !slices.ContainsFunc(s.Agents, func(h *AgentHost) bool {
+		first := s.routerOf(id)
+		return first != nil && !slices.ContainsFunc(s.Agents, func(h *AgentHost) bool {
 			targets, routed := h.router.routes[h.virtual(id)]
-			return h.Running() && (!routed || len(targets) != n)
+			return h.Running() && (routed || h.isRelated(first.table().Services[id].Groups)) && (!routed || len(targets) != n)
 		})
 	})
+}
+
+// routerOf returns the first running host whose router has a service; nil if there is none.
+func (s *scene) routerOf(id string) *AgentHost {
+	for _, h := range s.Agents {
+		if h.Running() && h.router.actor != nil && h.virtual(id) != "" {
+			return h
+		}
+	}
+	return nil
+}
+
+// runClients starts an instance in the group / on each host, so that all routers have that group.
+func (s *scene) runClients() {
+	s.t.Helper()
+	s.run("/client", len(s.Agents), fmt.Sprintf(`"instances": %d, %s`, len(s.Agents), spread), "")
 }
 
 func (s *scene) app(id string) *pb.AppStatus {
