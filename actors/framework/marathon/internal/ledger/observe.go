@@ -266,6 +266,7 @@ func (l *Ledger) miss(s Scheduler, g *Entry) {
 	isGone := slices.Contains(l.report.GoneAgents, g.AgentId)
 	// No offer will show that an inactive agent lacks the copy.
 	isInactive := slices.ContainsFunc(l.report.InactiveHosts, func(h *wire.VolumeHost) bool { return IsOn(g, h.AgentId, h.Host) })
+	isUnwritten := g.State == Current && g.Id != "" && !g.Created && !g.Used
 	switch deleted, _ := time.Parse(time.RFC3339, g.DeletedAt); {
 	case g.State == Deleted && s.Now().Sub(deleted) > deletedTimeout:
 		l.forget(s, g)
@@ -273,13 +274,21 @@ func (l *Ledger) miss(s Scheduler, g *Entry) {
 		l.forget(s, g)
 	case g.State == Deleting && (isGone || isInactive):
 		l.Destroyed(s, g)
-	case g.State == Current && g.Id != "" && !g.Created && !g.Used && isGone: // Nothing was written, so it can be created elsewhere.
+	case isUnwritten && (isGone || l.hasReturnedWithout(g)): // It can be created elsewhere.
 		l.forget(s, g)
 		l.New(s, &Entry{Name: g.Name, State: Current, Role: g.Role, Disk: g.Disk, Since: g.Since, Claims: g.Claims})
 	case g.Present:
 		g.Present = false
 		s.Keep(g)
 	}
+}
+
+// hasReturnedWithout reports whether the agent of an entry is unreachable, and its host has registered under another ID without the copy.
+func (l *Ledger) hasReturnedWithout(g *Entry) bool {
+	isOwn := func(h *wire.VolumeHost) bool { return h.AgentId == g.AgentId }
+	isSuccessor := func(h *wire.VolumeHost) bool { return h.Host == g.Host }
+	hasReturned := slices.ContainsFunc(l.report.Hosts, isSuccessor) && !slices.ContainsFunc(l.report.Hosts, isOwn)
+	return hasReturned && slices.Contains(l.report.Unreachable, g.Host) && !l.IsReported(g.Id)
 }
 
 // claim stores which jobs name the current generation. What a framework has claimed stays until it says otherwise, or is removed.
