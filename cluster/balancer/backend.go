@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -112,8 +111,7 @@ func (b *backend) dial(ctx context.Context) (*backendConnection, error) {
 		}
 		return nil, dialError{err}
 	}
-	tracked := &backendConnection{TCPConn: conn, backend: b}
-	tracked.raw, _ = conn.SyscallConn() // It fails only for nil.
+	tracked := &backendConnection{socket: newSocket(conn), backend: b}
 	b.connections.Store(tracked, nil)
 	return tracked, nil
 }
@@ -192,9 +190,8 @@ func (b *backend) close() {
 
 // backendConnection is a connection to an instance that closeSilent can find.
 type backendConnection struct {
-	*net.TCPConn
+	*socket
 	backend *backend
-	raw     syscall.RawConn
 	// repeatableAt is set while a request waits for its response, and another instance of this site may get it instead.
 	repeatableAt atomic.Pointer[siteKey]
 	// exclusive means that it ends when the instance leaves the routes.

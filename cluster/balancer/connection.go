@@ -12,8 +12,6 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // This file speaks HTTP/1.1 to instances, in the goroutine of the request. http.Transport passes each request through two
@@ -43,16 +41,6 @@ func newConnection(conn *backendConnection) *connection {
 	c := &connection{backendConnection: conn, limited: io.LimitedReader{R: conn}, writer: bufio.NewWriter(conn)}
 	c.reader = bufio.NewReader(&c.limited)
 	return c
-}
-
-// isQuiet reports whether the instance has neither closed an idle connection nor sent anything, which the next client would get.
-func (c *connection) isQuiet() (quiet bool) {
-	c.raw.Control(func(socket uintptr) {
-		var first [1]byte
-		_, err := unix.Read(int(socket), first[:])
-		quiet = err == unix.EAGAIN
-	})
-	return quiet
 }
 
 // roundTrip sends a request, passes on interim responses, and returns the final one. finish must follow.

@@ -90,7 +90,7 @@ type connections struct {
 }
 
 type clientConnection struct {
-	*net.TCPConn
+	*socket
 	all    *connections
 	client netip.Addr
 	// idleSince is the time in nanoseconds since which it waits for a complete request; 0: it has one.
@@ -110,15 +110,15 @@ type clientConnection struct {
 // Write implements net.Conn.
 func (c *clientConnection) Write(data []byte) (int, error) {
 	if c.isMultiplexed.Load() {
-		return c.batch.write(c.TCPConn, data)
+		return c.batch.write(c.socket, data)
 	}
-	return c.TCPConn.Write(data)
+	return c.socket.Write(data)
 }
 
 // Close implements net.Conn.
 func (c *clientConnection) Close() error {
 	c.once.Do(func() {
-		c.batch.finish(c.TCPConn)
+		c.batch.finish(c.socket)
 		c.all.openMu.Lock()
 		delete(c.all.open, c)
 		c.all.openMu.Unlock()
@@ -174,7 +174,7 @@ func noteState(conn net.Conn, state http.ConnState) {
 
 // admit returns nil if there is no room for the connection.
 func (a *connections) admit(conn *net.TCPConn) *clientConnection {
-	c := &clientConnection{TCPConn: conn, all: a}
+	c := &clientConnection{socket: newSocket(conn), all: a}
 	if peer := parseAddress(conn.RemoteAddr().String()); !contains(a.trusted, peer) {
 		c.client = shareOf(peer)
 	}

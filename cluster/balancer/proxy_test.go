@@ -77,8 +77,11 @@ func serveRoutes(t *testing.T, change func(*Server), routes ...*pb.Route) *fixtu
 	}
 	var running sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
+	started, open := make(chan struct{}), server.Listen
+	server.Listen = func() (_, _ *net.TCPListener, _ error) { close(started); return open() }
 	running.Go(func() { server.Run(ctx) })
 	t.Cleanup(running.Wait)
+	<-started // The race detector doesn't see that a response follows the start, because a socket bypasses package syscall.
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: shop}
 	f := &fixture{t, plain.Addr().String(), secure.Addr().String(), stats.Addr().String(), config, stop, server}
 	f.tls.RootCAs.AppendCertsFromPEM(pem)
