@@ -4,6 +4,8 @@
 // start to its end (problems.go). It marks a problem as due for each receiver that has to learn of it (rules.go), and
 // sends everything that is due for a receiver in one message (delivery.go). There is no queue of messages.
 //
+// The alerter also keeps the problems and the finished deployments of the last week, with or without receivers.
+//
 // Guarantees:
 //   - A problem is durable before it is sent, and stays due until the receiver has accepted it, for up to a week after its
 //     end. A failover repeats at most the last message to each receiver.
@@ -81,7 +83,7 @@ func (a *Alerter) checkDue(ctx actors.Context) {
 	a.uptime += checkInterval
 	ctx.After(checkInterval, &alerts.CheckDue{})
 	if a.storage.loaded {
-		ctx.Send(a.sender, &alerts.FindProblems{Failing: a.failingReceivers(), Events: a.wantedEvents(), Observers: a.openObservers()})
+		ctx.Send(a.sender, &alerts.FindProblems{Failing: a.failingReceivers(), Observers: a.openObservers()})
 	}
 }
 

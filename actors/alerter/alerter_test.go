@@ -442,10 +442,33 @@ func TestEvents(t *testing.T) {
 	w.expect("team")
 }
 
+// Without any receiver, problems and deployments survive a failover, and stay for a week.
+func TestHistoryWithoutReceivers(t *testing.T) {
+	w := newWorld(t)
+	now := float64(w.runtime.Now().Unix())
+	w.events = []*trouble.Trouble{{Key: "update", Kind: alerts.Deployments, Since: now}, {Key: "run", Kind: alerts.Jobs, Since: now}}
+	w.during(2*time.Minute, problemOf("host", "", warning))
+	w.failOver()
+	w.during(10 * time.Minute)
+	w.events = nil
+	w.wait(2 * keepEvents)
+	list := func() []*alerts.Problem {
+		w.handle(w.runtime.Receive(client, &alerts.ListAlerts{History: true, Deployments: true}))
+		return w.response.(*alerts.AlertsListed).Problems
+	}
+	if all := list(); len(all) != 2 || all[0].Trouble.Key != "update" || all[1].Trouble.Key != "host" || len(w.history()) != 1 {
+		t.Errorf("got %v, want the deployment and the problem", all)
+	}
+	w.runtime.SetClock(keepProblems)
+	if w.wait(time.Minute); len(list()) != 0 || len(w.registry) != 0 {
+		t.Errorf("after a week: %v, and %d stored entries", list(), len(w.registry))
+	}
+}
+
 func TestChangesOfReceivers(t *testing.T) {
 	w := newWorld(t)
-	if w.during(2*time.Minute, problemOf("host", "", critical), problemOf("web", "/shop", critical)); len(w.registry) > 0 || len(w.history()) != 2 {
-		t.Errorf("without receivers, the registry has %d entries, and the history %d; want 0 and 2", len(w.registry), len(w.history()))
+	if w.during(2*time.Minute, problemOf("host", "", critical), problemOf("web", "/shop", critical)); len(w.registry) != 2 || len(w.history()) != 2 {
+		t.Errorf("without receivers, the registry has %d entries, and the history %d; want 2 of each", len(w.registry), len(w.history()))
 	}
 	root, shop := []string{"/"}, []string{"/shop"}
 	w.down["team"] = true

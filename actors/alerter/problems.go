@@ -45,7 +45,7 @@ const (
 	flapWindow = 6 * time.Hour
 
 	keepProblems = 7 * 24 * time.Hour
-	// keepEvents is longer than the time for which the adapter reports an event.
+	// keepEvents applies to finished runs. It is longer than the time for which the adapter reports an event.
 	keepEvents = time.Hour
 	// maxEnded limits the ended problems, and separately the events.
 	maxEnded = 5000
@@ -56,6 +56,8 @@ const (
 var resolveAfter = [...]time.Duration{30 * time.Second, 2 * time.Minute, 15 * time.Minute, time.Hour}
 
 func (p *problem) isOpen() bool { return p.record.Ended == 0 }
+
+func (p *problem) isDeployment() bool { return p.record.Event && p.record.Name == alerts.Deployments }
 
 // identity includes the group, so that a problem never moves out of the group of a receiver that knows it.
 func identity(t *trouble.Trouble) string { return t.Group + " " + t.Key }
@@ -246,7 +248,7 @@ func (a *Alerter) prune(ctx actors.Context) {
 	for _, undelivered := range []bool{false, true} {
 		for key, p := range a.problems.All() {
 			keep := keepProblems
-			if p.record.Event && !undelivered {
+			if p.record.Event && !undelivered && !p.isDeployment() {
 				keep = keepEvents
 			}
 			if p.isOpen() || (len(p.record.Notifications) > 0) != undelivered || age(ctx, p.record.Ended) < keep && ended[p.record.Event] <= maxEnded {

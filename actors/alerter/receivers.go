@@ -65,7 +65,6 @@ func (a *Alerter) addReceiver(ctx actors.Context, add *alerts.AddReceiver) *aler
 		})
 	}
 	r.record.Created, r.record.OwnGroupKey = ctx.Now().Unix(), former == nil || former.record.OwnGroupKey
-	a.enableStorage()
 	a.receivers.Set(key, r)
 	a.changed(key)
 	return changed
@@ -137,7 +136,8 @@ func (a *Alerter) list(ctx actors.Context, request *alerts.ListAlerts) {
 		listed.Silences = append(listed.Silences, silence) // Silences are never modified.
 	}
 	for _, p := range a.problems.All() {
-		if request.History && p.confirmed && !p.record.Event {
+		isProblem := p.confirmed && !p.record.Event
+		if request.History && isProblem || request.Deployments && p.isDeployment() {
 			listed.Problems = append(listed.Problems, p.copyWith(nil))
 		}
 	}

@@ -72,16 +72,12 @@ func (a *Alerter) isCovered(r *receiver, p, cause *problem) bool {
 	return t.Severity < trouble.Severity_CRITICAL || n == nil || n.Due || n.Severity < trouble.Severity_CRITICAL || p.firstSeen <= n.Delivered
 }
 
-func (a *Alerter) wantedEvents() (kinds []string) {
-	for _, r := range a.receivers.All() {
-		kinds = append(kinds, r.record.Events...)
-	}
-	slices.Sort(kinds)
-	return slices.Compact(kinds)
-}
-
-// addEvents makes new events due. It also remembers silenced ones, because the adapter reports each event many times.
+// addEvents makes new events due. It also remembers silenced ones, because the adapter reports each event many times, and all
+// deployments for the history.
 func (a *Alerter) addEvents(events []*trouble.Trouble) {
+	if len(events) == 0 {
+		return
+	}
 	known := map[string]bool{}
 	for _, p := range a.problems.All() {
 		if p.record.Event {
@@ -92,7 +88,7 @@ func (a *Alerter) addEvents(events []*trouble.Trouble) {
 		if known[t.Key] {
 			continue
 		}
-		at, wanted := max(int64(t.Since), 1), false
+		at, wanted := max(int64(t.Since), 1), t.Kind == alerts.Deployments
 		event := &alerts.Problem{Trouble: t, Name: t.Kind, Event: true, Started: at, Ended: at}
 		for _, r := range a.receivers.All() {
 			if slices.Contains(r.record.Events, t.Kind) && alerts.Within(t.Group, r.record.Group) && at >= r.record.Created {

@@ -56,7 +56,6 @@ func (a *Alerter) setSilence(ctx actors.Context, request *alerts.SetSilence) *al
 			return refuse(statusConflict, "the group %s can have %d silences; end one with --for=0", group, maxSilences)
 		}
 	}
-	a.enableStorage()
 	for _, key := range former {
 		a.silences.Delete(key)
 		a.changed(key)

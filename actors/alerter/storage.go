@@ -20,8 +20,6 @@ import (
 // storage tracks the differences between the alerter's state and the registry.
 type storage struct {
 	loaded bool
-	// enabled is false until the first receiver or silence. A cluster that doesn't use notifications keeps its history only in memory.
-	enabled bool
 	// serial is the highest number in a key.
 	serial  uint64
 	dirty   ordered.Map[string, bool]
@@ -53,20 +51,7 @@ func (s *storage) newKey(kind string) string {
 }
 
 // changed schedules the write or deletion of an entry.
-func (a *Alerter) changed(key string) {
-	if a.storage.enabled {
-		a.storage.dirty.Set(key, true)
-	}
-}
-
-func (a *Alerter) enableStorage() {
-	if !a.storage.enabled {
-		a.storage.enabled = true
-		for key := range a.problems.All() {
-			a.changed(key)
-		}
-	}
-}
+func (a *Alerter) changed(key string) { a.storage.dirty.Set(key, true) }
 
 func (a *Alerter) load(ctx actors.Context) { ctx.Send(a.registrar, &local.ListAlertEntries{}) }
 
@@ -78,7 +63,7 @@ func (a *Alerter) entriesFetched(ctx actors.Context, fetched *local.EntriesFetch
 		ctx.After(loadRetry, &alerts.LoadDue{})
 		return
 	}
-	a.storage.loaded, a.storage.enabled = true, len(fetched.Entries) > 0
+	a.storage.loaded = true
 	for _, entry := range fetched.Entries {
 		record := &alerts.Record{}
 		_ = codec.UnmarshalWire(entry.Value, record) // The registrar has checked it.

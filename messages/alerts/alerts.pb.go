@@ -705,8 +705,6 @@ type FindProblems struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Receivers that keep failing, which the master adds to its problems.
 	Failing []*trouble.Trouble `protobuf:"bytes,1,rep,name=failing" json:"failing,omitempty"`
-	// Kinds of events that any receiver wants.
-	Events []string `protobuf:"bytes,2,rep,name=events" json:"events,omitempty"`
 	// The observers of the open problems.
 	Observers     []string `protobuf:"bytes,3,rep,name=observers" json:"observers,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -746,13 +744,6 @@ func (*FindProblems) Descriptor() ([]byte, []int) {
 func (x *FindProblems) GetFailing() []*trouble.Trouble {
 	if x != nil {
 		return x.Failing
-	}
-	return nil
-}
-
-func (x *FindProblems) GetEvents() []string {
-	if x != nil {
-		return x.Events
 	}
 	return nil
 }
@@ -1395,7 +1386,9 @@ func (x *AlertsChanged) GetUnknownTarget() bool {
 type ListAlerts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Includes the problems.
-	History       bool `protobuf:"varint,1,opt,name=history" json:"history,omitempty"`
+	History bool `protobuf:"varint,1,opt,name=history" json:"history,omitempty"`
+	// Also includes the finished deployments, as problems with `event`.
+	Deployments   bool `protobuf:"varint,2,opt,name=deployments" json:"deployments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1433,6 +1426,13 @@ func (*ListAlerts) Descriptor() ([]byte, []int) {
 func (x *ListAlerts) GetHistory() bool {
 	if x != nil {
 		return x.History
+	}
+	return false
+}
+
+func (x *ListAlerts) GetDeployments() bool {
+	if x != nil {
+		return x.Deployments
 	}
 	return false
 }
@@ -1565,11 +1565,10 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\bseverity\x18\x04 \x01(\x0e2\x18.troupe.trouble.SeverityR\bseverity\"\t\n" +
 	"\aLoadDue\"\n" +
 	"\n" +
-	"\bCheckDue\"w\n" +
+	"\bCheckDue\"e\n" +
 	"\fFindProblems\x121\n" +
-	"\afailing\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\afailing\x12\x16\n" +
-	"\x06events\x18\x02 \x03(\tR\x06events\x12\x1c\n" +
-	"\tobservers\x18\x03 \x03(\tR\tobservers\"\xc6\x01\n" +
+	"\afailing\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\afailing\x12\x1c\n" +
+	"\tobservers\x18\x03 \x03(\tR\tobserversJ\x04\b\x02\x10\x03\"\xc6\x01\n" +
 	"\rProblemsFound\x123\n" +
 	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12/\n" +
 	"\x06events\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\x06events\x12\x18\n" +
@@ -1614,10 +1613,11 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\runused_secret\x18\x03 \x01(\tR\funusedSecret\x12\x14\n" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x1a\n" +
 	"\bsilenced\x18\x05 \x01(\rR\bsilenced\x12%\n" +
-	"\x0eunknown_target\x18\x06 \x01(\bR\runknownTarget\"&\n" +
+	"\x0eunknown_target\x18\x06 \x01(\bR\runknownTarget\"H\n" +
 	"\n" +
 	"ListAlerts\x12\x18\n" +
-	"\ahistory\x18\x01 \x01(\bR\ahistory\"\xc3\x01\n" +
+	"\ahistory\x18\x01 \x01(\bR\ahistory\x12 \n" +
+	"\vdeployments\x18\x02 \x01(\bR\vdeployments\"\xc3\x01\n" +
 	"\fAlertsListed\x125\n" +
 	"\treceivers\x18\x01 \x03(\v2\x17.troupe.alerts.ReceiverR\treceivers\x122\n" +
 	"\bsilences\x18\x02 \x03(\v2\x16.troupe.alerts.SilenceR\bsilences\x122\n" +

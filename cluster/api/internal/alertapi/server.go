@@ -107,9 +107,7 @@ func (s *Server) findProblems(ctx context.Context, request *alerts.FindProblems)
 	if slices.ContainsFunc(request.Observers, func(name string) bool { return strings.HasPrefix(name, masterObserver) }) {
 		found.Observers = append(found.Observers, s.masterObservers(ctx)...)
 	}
-	if len(request.Events) > 0 {
-		found.Events = s.recentEvents()
-	}
+	found.Events = s.recentEvents()
 	return found
 }
 
