@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/files"
 	"github.com/troupe-project/troupe/cluster/api/internal/executor"
+	"github.com/troupe-project/troupe/cluster/api/internal/historyapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/volumearchive"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
@@ -26,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/history"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -49,6 +51,8 @@ type AgentConfig struct {
 	// Disk provides the sandboxes in WorkDir after the agent has forgotten their executors; optional.
 	Disk    view.Disk
 	WorkDir string
+	// BalancerDir is the work directory of the load balancer on this host; empty: there is none.
+	BalancerDir string
 	// Volumes provides the archives of named volumes; optional.
 	Volumes Volumes
 	// Transfers sends the files of a volume to the agent that it is moved to, and authenticates that agent; optional.
@@ -62,6 +66,10 @@ type AgentConfig struct {
 	StartSnapshotJob func(ctx context.Context, id string) error
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.
 	MemoryGroup func(pid uint32) (group string, inactiveFile uint64, err error)
+	// CgroupRoot is the directory that contains these groups.
+	CgroupRoot string
+	// VolumeBytes returns the size of the files in the volume with a persistence ID; optional.
+	VolumeBytes func(id string) uint64
 	// ServicePorts returns the ports of the troupe-* services on this host, with the name of each service; optional.
 	ServicePorts func() map[routing.HostPort]string
 	// DiskSpace returns the bytes of the file system with WorkDir; optional.
@@ -113,7 +121,6 @@ type Agent struct {
 	reads     operator.Agent
 	executors *executor.Gateway
 	usage     *usage.History
-	host      usage.Host
 	archives  *volumearchive.Server
 	nodeKeys  nodeKeys
 }
@@ -148,10 +155,7 @@ func (a *Agent) ID() string { return a.view.Self().GetAgent().GetId().GetValue()
 func (a *Agent) IsRegistered() bool { return a.view.Self().GetRegistered() }
 
 // SampleUsage records the resource usage of the host and of all tasks until ctx ends.
-func (a *Agent) SampleUsage(ctx context.Context) {
-	go a.host.Run(ctx)
-	a.usage.Run(ctx)
-}
+func (a *Agent) SampleUsage(ctx context.Context) { a.usage.Run(ctx) }
 
 // RecentTasks returns the running tasks, and those that ended after a time. It returns false until the agent has
 // recovered its tasks.
@@ -219,9 +223,11 @@ func (a *Agent) prepare() {
 		Metrics: a.Metrics, Containers: a.config.Containers, Heartbeat: a.config.Heartbeat, BodyLimit: a.config.BodyLimit, Access: a.config.Access,
 	}
 	a.archives = &volumearchive.Server{Volumes: a.config.Volumes, Recovered: a.recovered, Log: a.config.Log}
-	a.usage = &usage.History{Sampler: a.config.Sampler, Connections: a.config.Connections, Meter: usage.Meter{
-		View: a.view, Containers: a.config.Containers, MemoryGroup: a.config.MemoryGroup,
-	}}
+	a.usage = &usage.History{
+		Meter:   usage.Meter{View: a.view, Containers: a.config.Containers, MemoryGroup: a.config.MemoryGroup},
+		Sampler: a.config.Sampler, Connections: a.config.Connections, WorkDir: a.config.WorkDir, CgroupRoot: a.config.CgroupRoot,
+		DiskSpace: a.config.DiskSpace, VolumeBytes: a.config.VolumeBytes, Log: a.config.Log,
+	}
 }
 
 // pending returns the response of /containerizer/debug.
@@ -298,6 +304,8 @@ func (a *Agent) endpoints() endpoints {
 		{"/usage-history", taskUsage, usageHistoryHelp, a.usage.ServeHTTP},
 		{diskUsagePath, hostUsageRule, "The used and total bytes of the file system with the work directory.", a.diskUsage},
 		{hostUsagePath, hostUsageRule, "The used and total CPUs and memory of the host, now and in the last hour.", a.hostUsage},
+		{history.SamplesPath, historyapi.Rule, "The samples of the agent and the load balancer of this host, in protobuf, for the master's /history.",
+			historyapi.ServeSamples(a.config.WorkDir, a.config.BalancerDir)},
 		{tasklogs.Path, access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, a.taskLogs},
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},

@@ -57,7 +57,7 @@ func (m *Master) diskUsage(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *Agent) hostUsage(w http.ResponseWriter, _ *http.Request) {
-	web.Value(w, http.StatusOK, a.host.Loads(a.ID()))
+	web.Value(w, http.StatusOK, a.usage.Loads(a.ID()))
 }
 
 func (m *Master) hostUsage(w http.ResponseWriter, r *http.Request) {

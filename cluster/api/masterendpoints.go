@@ -6,10 +6,12 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/historyapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/nodekey"
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/history"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/observation"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -137,6 +139,8 @@ func (m *Master) endpoints() endpoints {
 		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), usageHistoryHelp, m.usageHistory},
 		{diskUsagePath, hostUsageRule, "The used and total bytes of the agents' file systems. agent_id=ID selects agents; at most 200.", m.diskUsage},
 		{hostUsagePath, hostUsageRule, "The used and total CPUs and memory of each host, and their sums in the last hour. agent_id=ID selects agents; at most 200.", m.hostUsage},
+		{history.Path, historyapi.Rule, "Usage, traffic and events of up to a week: app=ID, group=ID, job=NAME or host=NAME, since=SECONDS and until=SECONDS.",
+			when(m.ready, m.history.ServeHTTP)},
 		// Services, such as Marathon, and the login of the web UI.
 		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
 			"The services of --service_principals, and below /services/NAME/ the API of each.", when(m.leads, m.services.ServeHTTP)},

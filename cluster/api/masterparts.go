@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/explainapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/grantapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/historyapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/instances"
 	"github.com/troupe-project/troupe/cluster/api/internal/login"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
@@ -31,6 +32,7 @@ type parts struct {
 	troubles  *explain.Troubles
 	explain   explainapi.Server
 	alerts    *alertapi.Server
+	history   *historyapi.Server
 	instances *instances.Server
 	terminals *terminal.Server
 	programs  *actorapi.Server
@@ -68,6 +70,7 @@ func (m *Master) connectParts() {
 		OwnKnown: m.lookups.areKnown, SnapshotsKnown: m.snapshots.KnowsTroubles, Members: c.Members, Masters: c.Masters, Egress: c.Egress,
 		Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
 	})
+	m.history = &historyapi.Server{Agents: m.toAgents, Services: m.services, Hosts: m.logHosts, HostNames: why.HostNames, Past: m.alerts.Past}
 	m.instances = &instances.Server{
 		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked,
 		Versions:   c.Versions,

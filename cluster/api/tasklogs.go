@@ -22,8 +22,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/messages/chronos"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -107,8 +105,7 @@ func tasksOf(run view.StoredRun) (list []tasklogs.Task) {
 		tasks = []*mesos.Task{{TaskId: &mesos.TaskID{Value: &run.ExecutorID}, Name: &run.ExecutorID}}
 	}
 	owner := cmp.Or(run.Owner, &rights.Owner{Group: rights.GroupOf(run.ExecutorID, nil)})
-	// A deployer's framework chooses its IDs and names, and must not add lines to the apps and jobs of others.
-	limit := secrets.FrameworkGroup(run.Framework)
+	mayHaveJobs := secrets.FrameworkGroup(run.Framework) == "" // See AppAndJob.
 	for _, t := range tasks {
 		name := t.GetName()
 		task := tasklogs.Task{
@@ -117,12 +114,9 @@ func tasksOf(run view.StoredRun) (list []tasklogs.Task) {
 		if run.Executor.GetType() == mesos.ExecutorInfo_DEFAULT && len(run.Tasks) > 0 {
 			task.Directory = path.Join(run.Sandbox, "tasks", task.ID)
 		}
-		if app := tasklogs.AppOf(task.ID); limit == "" || appid.Inside(app, limit) {
-			task.App = app
-		}
-		if job, isJob := strings.CutPrefix(task.Name, chronos.TaskPrefix); isJob && limit == "" {
-			task.Job = job
-		} else if parts := strings.Split(task.ID, ":"); len(run.Tasks) == 0 && len(parts) > 4 && parts[0] == "ct" && limit == "" {
+		app, job := tasklogs.AppAndJob(t, run.Framework)
+		task.App, task.Job = app, job[:min(len(job), maxTaskName)]
+		if parts := strings.Split(task.ID, ":"); len(run.Tasks) == 0 && len(parts) > 4 && parts[0] == "ct" && mayHaveJobs {
 			task.Job = parts[3]
 		}
 		list = append(list, task)

@@ -3,6 +3,7 @@ package balancer
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"maps"
@@ -17,8 +18,8 @@ import (
 
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -41,7 +42,7 @@ type Feed struct {
 	Host, Name string
 	// Transient means that Marathon doesn't report the balancer after it has disconnected.
 	Transient bool
-	// Dir is the directory for the copy.
+	// Dir is the directory for the copy, and for the samples of the traffic.
 	Dir string
 	Log zerolog.Logger
 
@@ -55,7 +56,6 @@ type Feed struct {
 	fetchFails    atomic.Bool                        // The last attempt to fetch certificates has failed.
 	passwordsFail atomic.Bool                        // The last attempt to fetch passwords has failed.
 	interrupt     atomic.Pointer[context.CancelFunc] // of the current request
-	served        served
 }
 
 // snapshot contains all routes. It doesn't change.
@@ -71,7 +71,7 @@ const (
 	answerTimeout         = 3 * time.Second
 	// A balancer is idle if it has had nothing new to report for idleTime. Marathon then holds its request for routesHold, and sends a
 	// space after each routesWait. Other balancers don't ask for this, because ending a held request closes its connection.
-	idleTime, routesHold = traffic.Interval + routesWait, 30 * time.Second
+	idleTime, routesHold = 12 * time.Second, 30 * time.Second
 	// The delay after a failure doubles between these limits. After a failover, Marathon waits eight seconds for balancers.
 	minRetryDelay, maxRetryDelay = 500 * time.Millisecond, 2 * time.Second
 	// maxReported limits the lists in the URL of a request.
@@ -135,7 +135,7 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 	last, failure, delay := &pb.RoutesFetched{}, "", sleep.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
 	var reported string  // the last report
 	var active time.Time // when it has last changed
-	isNew := func(report url.Values) bool { return report.Encode() != reported || f.served.hasCounts() }
+	isNew := func(report url.Values) bool { return report.Encode() != reported }
 	for ctx.Err() == nil {
 		request, interrupt := context.WithCancel(ctx)
 		f.interrupt.Store(&interrupt)
@@ -148,7 +148,6 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 		}
 		query.Set("term", last.Term)
 		query.Set("number", strconv.FormatUint(last.Number, 10))
-		f.served.moveTo(query)
 		content, err := f.getHeld(request, "/v2/routes?"+query.Encode(), routesWait+answerTimeout, func() {
 			if f.contact.Store(time.Now().Unix()); isNew(f.query(to, last)) {
 				interrupt()
@@ -212,7 +211,8 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 		query.Set("transient", "true")
 	}
 	for _, counts := range report.Traffic[:min(len(report.Traffic), maxReported)] {
-		query.Add("traffic", encodeCounts(counts))
+		content, _ := proto.Marshal(counts) // Its texts come from a valid message.
+		query.Add("traffic", base64.RawURLEncoding.EncodeToString(content))
 	}
 	slices.Sort(query["traffic"])
 	if report.Balancer.GetHaproxy() {

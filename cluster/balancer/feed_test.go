@@ -93,11 +93,6 @@ func TestIdleBalancer(t *testing.T) {
 		"lasting report":   {event: func(s *feedScene, _ *Feed) { s.isDown.Store(true) }, period: time.Minute, least: 8, most: 8, down: 3},
 		"silent Marathon":  {event: func(s *feedScene, _ *Feed) { s.isFrozen.Store(true) }, period: routesWait + answerTimeout, least: 1, most: 1},
 		"outage":           {event: func(s *feedScene, _ *Feed) { s.refuses.Store(true); s.wakeup <- struct{}{} }, period: time.Minute, least: 30, most: 63},
-		"traffic": {event: func(_ *feedScene, f *Feed) {
-			f.served.mu.Lock()
-			defer f.served.mu.Unlock()
-			f.served.end, f.served.counts = time.Now(), []*pb.TrafficCounts{{AppId: "/shop"}}
-		}, period: routesWait, least: 1, most: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &feedScene{wakeup: make(chan struct{})}

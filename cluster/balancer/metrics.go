@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/troupe-project/troupe/cluster/internal/traffic"
+	"github.com/troupe-project/troupe/cluster/internal/samples"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -27,7 +27,7 @@ type appMetrics struct {
 	requests        [5]prometheus.Counter // by the first digit of the status
 	errors, retries prometheus.Counter
 	latency         prometheus.Observer
-	served          traffic.Counter
+	served          samples.Counter
 	activity        activity
 	route           *pb.Route
 	versions        map[string]*versionMetrics

@@ -16,6 +16,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/cluster/internal/samples"
 )
 
 // Server serves the domains of a feed.
@@ -75,7 +77,7 @@ func (s *Server) Run(ctx context.Context) error {
 	known := s.Feed.Start(following, &background, tcp, s.OnDemand)
 	background.Go(func() { s.Feed.keepPasswords(following, s.Feed.routesChanged) })
 	background.Go(func() { p.closeSilent(following) })
-	background.Go(func() { p.countServed(following, &s.Feed.served) })
+	background.Go(func() { samples.Recorder{WorkDir: s.Feed.Dir, Measure: p.takeSample, Log: s.Log}.Run(following) })
 	open := make(chan struct{})
 	if s.Stats != nil {
 		stats := &http.Server{Handler: statsHandler(p, open), ReadHeaderTimeout: headerTimeout, WriteTimeout: stallTimeout, IdleTimeout: idleTimeout}

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/internal/traffic"
+	"github.com/troupe-project/troupe/messages/history"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -43,7 +43,7 @@ func (v *versionMetrics) count(status int, latency time.Duration) {
 	if failed {
 		v.trial.Errors++
 	}
-	v.trial.Latencies[traffic.Bucket(latency)]++
+	v.trial.Latencies[history.Bucket(latency)]++
 }
 
 // useVersions makes the metrics of an app agree with the versions in its route.
@@ -73,7 +73,7 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 		if route.Canary == "" {
 			v.trial = nil
 		} else if route.Canary != v.trial.GetCanary() {
-			v.trial = &pb.TrafficCounts{AppId: id, Canary: route.Canary, Version: version, Latencies: make([]uint64, traffic.Buckets)}
+			v.trial = &pb.TrafficCounts{AppId: id, Canary: route.Canary, Version: version, Latencies: make([]uint64, history.Buckets)}
 		}
 		v.mu.Unlock()
 	}

@@ -65,6 +65,7 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/usage-history?framework_id=<holder>&task_id=task-1", "", ok, ""},
 	{"GET", "/master/disk-usage", "", ok, ""},
 	{"GET", "/master/host-usage", "", ok, ""},
+	{"GET", "/master/history?since=-600", "", ok, ""},
 	{"GET", "/master/explain?agent=<agent>", "", ok, ""},
 	{"GET", "/master/trouble", "", ok, ""},
 	{"POST", "/master/network", `{"framework_id":"none"}`, ok, ""},
@@ -151,6 +152,7 @@ var agentRequests = []endpointRequest{
 	{"GET", "/slave(1)/image-digest", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/disk-usage", "", ok, ""},
 	{"GET", "/slave(1)/host-usage", "", ok, ""},
+	{"GET", "/slave(1)/samples?since=-600", "", ok, ""},
 	{"GET", "/slave(1)/image-volumes", "", http.StatusBadRequest, ""},
 }
 

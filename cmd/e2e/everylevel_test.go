@@ -42,7 +42,7 @@ type routeLevels struct{ reads, changes audience }
 var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
 		{everybody, everybody}:           "/session /login-code /rights",
-		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /host-records /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /host-usage /services /terminal /task-file /network/state /network/explain /network/ports /quota /weights",
+		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /host-records /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /host-usage /history /services /terminal /task-file /network/state /network/explain /network/ports /quota /weights",
 		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /framework-actors /instances /node-proof",
 		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
 		{groupViewers, groupDeployers}:   "/secrets /snapshots /v2 /images /prune-images",
@@ -50,7 +50,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
 	},
 	access.AgentEndpoints: {
-		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /host-usage /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest /service-ports",
+		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /host-usage /samples /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest /service-ports",
 		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
 	},
 	access.MasterCalls: {

@@ -121,6 +121,8 @@ type AgentOptions struct {
 	AnyPeerAddress bool
 	// TaskLogLinks is the directory for links to the output of tasks; empty: there are none.
 	TaskLogLinks string
+	// BalancerDir is the work directory of the load balancer on this host; empty: there is none.
+	BalancerDir string
 	// Hooks are notified of containers, and Logger determines where their output is written; nil: to the sandbox.
 	Hooks  container.Hooks
 	Logger container.Logger
@@ -225,6 +227,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	if err := n.startImageCollector(containerizer.collector, config); err != nil {
 		return err
 	}
+	usage := volume.NewUsage(containerizer.volumes.Volumes, filepath.Join(config.WorkDir, "volume-usage.json"))
 	var handler *api.Agent
 	jobs := &snapshotjobs.Worker{
 		Identity: func() (string, string) { return handler.ID(), storedSecrets.token },
@@ -237,14 +240,14 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Observer: n.observer, Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.Access,
 		Disk: checkpoint.Sandboxes{WorkDir: config.WorkDir}, WorkDir: config.WorkDir, ServicePorts: options.Network.HostPorts.Reserved,
 		VerifyExecutor: executors.verify, StartSnapshotJob: jobs.Start, Transfers: containerizer.transfers,
-		SecretTimes: storedSecrets.times.all, TokenDigest: config.SecretAccess.TokenDigest,
+		SecretTimes: storedSecrets.times.all, TokenDigest: config.SecretAccess.TokenDigest, BalancerDir: options.BalancerDir,
 		Masters: func() (rest.Client, string) {
 			return rest.Client{HTTP: storedSecrets.masters.HTTP, Leader: storedSecrets.masters.Leader}, storedSecrets.token
 		},
 		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
-		Connections: options.Network.Connections,
-		DiskSpace:   func() (uint64, uint64, error) { return diskSpace(config.WorkDir) },
+		Connections: options.Network.Connections, CgroupRoot: options.Cgroups.Hierarchy, VolumeBytes: usage.Bytes,
+		DiskSpace: func() (uint64, uint64, error) { return diskSpace(config.WorkDir) },
 		Sampler: func(id *mesos.ContainerID, pid uint32) func() (*mesos.ResourceStatistics, uint64, error) {
 			return cgroups.Sampler(options.Cgroups.Hierarchy, id, pid)
 		},
@@ -300,7 +303,6 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	}
 	stopFollowing := detector.Follow(n.runtime.Messenger(), n.transport, options.Master, self, options.Log)
 	n.atStop(func() error { stopFollowing(); return nil })
-	usage := volume.NewUsage(containerizer.volumes.Volumes, filepath.Join(config.WorkDir, "volume-usage.json"))
 	usage.Others = func() map[string][]string { return containerizer.diskUsers(options, config.WorkDir) }
 	n.background(func(ctx context.Context) { go usage.Run(ctx) }) // A disk that hangs must not keep the node from stopping.
 	finders := []finder{endingCertificates(options.TLS), options.unclearAddress, nearFileLimit, n.nearConnectionLimit, hangingDisk(config.WorkDir),

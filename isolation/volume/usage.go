@@ -56,8 +56,8 @@ type measurement struct {
 	Bytes uint64 `json:"bytes"`
 	// OversizedSince is in seconds since 1970; 0 if the volume isn't reported.
 	OversizedSince int64 `json:"oversized_since"`
-	// name identifies the volume for users. It is unset in a stored measurement.
-	name string
+	// name identifies the volume for users, and id is its persistence ID. Both are unset in a stored measurement.
+	name, id string
 }
 
 // usageFile contains the oversized volumes. After a restart, the agent keeps reporting them until it has measured them again, which
@@ -106,11 +106,23 @@ func (u *Usage) measure(ctx context.Context) {
 		if bytes, err := diskusage.Of(ctx, []string{files}); err == nil {
 			name, _ := describe(directory, r)
 			u.mu.Lock()
-			u.measured[directory] = measurement{bytes, u.measured[directory].OversizedSince, name}
+			u.measured[directory] = measurement{bytes, u.measured[directory].OversizedSince, name, r.PersistenceID()}
 			u.mu.Unlock()
 		}
 	}
 	u.measureUsers(ctx)
+}
+
+// Bytes returns the last measurement of the volume with a persistence ID; 0 if there is none.
+func (u *Usage) Bytes(id string) uint64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, m := range u.measured {
+		if m.id == id {
+			return m.Bytes
+		}
+	}
+	return 0
 }
 
 // describe returns the name of a volume for users, and its size limit in bytes, or 0 if it has none. A generation that tasks don't use

@@ -11,7 +11,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
@@ -118,7 +117,7 @@ func (g *Gateway) oneApp(w http.ResponseWriter, r *http.Request, id *string) {
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, e.request(&pb.FindApps{Id: *id})); ok {
 			e.tasks, e.lastFailure = true, true
 			if e.traffic { // The series is too large for lists of apps.
-				e.series = g.traffic.Of(g.config.Now(), found.Apps[0].App.GetId())
+				e.series = g.trafficOf(r.Context(), found.Apps[0].App.GetId())
 			}
 			shown := object{"app": g.appText(found.Apps[0], e)}
 			if slices.Contains(r.URL.Query()["embed"], "maskedEnv") {
@@ -280,8 +279,8 @@ type embeds struct {
 	domains                                                            bool
 	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
 	scaling, images, unusedVolumes, traffic                            bool
-	series                                                             *traffic.Series // the result for traffic
-	statsAt                                                            time.Time       // time for task statistics; zero: not requested
+	series                                                             *trafficSeries // the result for traffic
+	statsAt                                                            time.Time      // time for task statistics; zero: not requested
 	state, diagnosis                                                   bool
 
 	exact bool // send only the fields in fieldTable

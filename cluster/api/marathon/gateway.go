@@ -16,7 +16,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/consequence"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -52,7 +51,6 @@ type Gateway struct {
 	began       time.Time
 	definitions texts[pb.App]
 	frames      texts[pb.Event]
-	traffic     traffic.History
 	// These contain the same texts for clients of Marathon.
 	exactDefinitions texts[pb.App]
 	exactFrames      texts[pb.Event]

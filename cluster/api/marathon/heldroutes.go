@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/troupe-project/troupe/cluster/api/gateway"
-	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -52,9 +51,6 @@ func (g *Gateway) holdRoutes(ctx context.Context, w http.ResponseWriter, request
 		}
 		if last = fetched; !isUneventful(request, fetched, now.Add(wait)) {
 			break
-		}
-		if at := g.config.Now(); !request.Balancer.Haproxy { // A balancer ends this request when it has counted any traffic.
-			g.traffic.Add(at, at.Truncate(traffic.Interval).Unix(), nil)
 		}
 	}
 	return last

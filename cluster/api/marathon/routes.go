@@ -22,8 +22,8 @@ import (
 // maxBalancerQuery limits what the scheduler keeps of each balancer.
 const maxBalancerQuery = 128 << 10
 
-// routes handles /v2/routes, which only load balancers may read. Its parameters are the fields of FetchRoutes,
-// `hold` for holdRoutes, and `served` and `served_until` for package traffic.
+// routes handles /v2/routes, which only load balancers may read. Its parameters are the fields of FetchRoutes, and
+// `hold` for holdRoutes.
 func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) {
 	switch {
 	case len(path) == 2 && path[0] == "certificates":
@@ -64,7 +64,6 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		}
 		return list
 	}
-	g.traffic.Add(g.config.Now(), int64(number("served_until", 63)), parseTraffic(query["served"]))
 	wait, _ := time.ParseDuration(query.Get("wait"))
 	hold, _ := time.ParseDuration(query.Get("hold"))
 	request := &pb.FetchRoutes{

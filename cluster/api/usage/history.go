@@ -7,9 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/internal/samples"
+	"github.com/troupe-project/troupe/messages/history"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -17,12 +20,13 @@ import (
 
 const (
 	// Interval is the time between two samples. All agents measure at multiples of it, so that samples can be added up.
-	Interval = 10 * time.Second
+	Interval = samples.Interval
 	// keep is the age at which samples are removed.
 	keep = time.Hour
 )
 
-// History contains the samples of the last hour for each task. They are lost when the agent restarts.
+// History measures the tasks and the host. It keeps the last hour of each task in memory, and passes the sums for apps and jobs to
+// package samples.
 type History struct {
 	Meter
 	// Sampler returns a cheap way to measure a container with this first process, or nil; optional.
@@ -30,7 +34,15 @@ type History struct {
 	// Connections counts the connections that other containers have opened to one; optional.
 	Connections func(container string) (int, error)
 
-	samplers map[string]sampler // by container ID; used only by Run
+	// WorkDir gets the samples, and CgroupRoot contains the groups of MemoryGroup.
+	WorkDir, CgroupRoot string
+	// DiskSpace returns the bytes of the file system with WorkDir, and VolumeBytes those of the volume with a persistence ID; optional.
+	DiskSpace   func() (used, total uint64, err error)
+	VolumeBytes func(id string) uint64
+	Log         zerolog.Logger
+
+	host     hostMeter
+	samplers map[string]groupSampler // by container ID; used only by Run
 
 	mu    sync.Mutex
 	tasks map[taskKey]*series
@@ -53,12 +65,22 @@ type series struct {
 	periods, throttled uint32
 }
 
-// Run measures the tasks at each interval until ctx ends.
+// Run measures at each interval until ctx ends.
 func (h *History) Run(ctx context.Context) {
-	for sleep.UntilNext(ctx, Interval) {
-		at := time.Now().Round(Interval)
-		h.add(at, h.sample(ctx))
-	}
+	began := time.Now()
+	started, workloads := began.Unix(), newWorkloadMeter(h, began)
+	h.host.measure(began, 0)
+	samples.Recorder{WorkDir: h.WorkDir, DiskSpace: h.DiskSpace, Log: h.Log, Measure: func(seconds float32) *history.Sample {
+		if ctx.Err() != nil {
+			return nil
+		}
+		now := time.Now()
+		readings := h.sample(ctx)
+		h.add(now.Round(Interval), readings)
+		sample := &history.Sample{Host: h.host.measure(now, seconds), Workloads: workloads.measure(now, seconds, readings), AgentStarted: started}
+		started = 0
+		return sample
+	}}.Run(ctx)
 }
 
 // add stores measurements, and removes samples that are too old.

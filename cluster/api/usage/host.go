@@ -2,19 +2,16 @@ package usage
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/procfs"
 
-	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/internal/samples"
+	"github.com/troupe-project/troupe/messages/history"
 )
-
-// hostPeriod is the time for which the history of a host has one sample.
-const hostPeriod = time.Minute
 
 // Load is the usage of one or several hosts. It includes the processes that are not tasks.
 type Load struct {
@@ -25,9 +22,8 @@ type Load struct {
 	MemTotal float64 `json:"mem_total"`
 }
 
-// plus returns l + factor × other.
-func (l Load) plus(factor float64, other Load) Load {
-	return Load{l.CPUs + factor*other.CPUs, l.CPUsTotal + factor*other.CPUsTotal, l.Mem + factor*other.Mem, l.MemTotal + factor*other.MemTotal}
+func (l Load) plus(other Load) Load {
+	return Load{l.CPUs + other.CPUs, l.CPUsTotal + other.CPUsTotal, l.Mem + other.Mem, l.MemTotal + other.MemTotal}
 }
 
 // LoadSample is the average load in the period that begins at Time, in seconds since 1970.
@@ -47,11 +43,11 @@ type Loads struct {
 
 // SumLoads combines the responses of agents.
 func SumLoads(responses ...Loads) Loads {
-	all, byTime := Loads{Hosts: map[string]Load{}, Samples: []LoadSample{}, Interval: hostPeriod.Seconds()}, map[int64]Load{}
+	all, byTime := Loads{Hosts: map[string]Load{}, Samples: []LoadSample{}, Interval: history.Minute.Seconds()}, map[int64]Load{}
 	for _, response := range responses {
 		maps.Copy(all.Hosts, response.Hosts)
 		for _, one := range response.Samples {
-			byTime[one.Time] = byTime[one.Time].plus(1, one.Load)
+			byTime[one.Time] = byTime[one.Time].plus(one.Load)
 		}
 	}
 	for at, sum := range byTime {
@@ -61,25 +57,27 @@ func SumLoads(responses ...Loads) Loads {
 	return all
 }
 
-// Host contains the load of this host in the last hour. It is lost when the agent restarts.
-type Host struct {
-	mu      sync.Mutex
-	latest  Load
-	samples []LoadSample
-	count   float64 // the number of measurements in the last sample
+// hostMeter measures this host. Only latest is safe for concurrent use.
+type hostMeter struct {
+	latest atomic.Pointer[Load]
+	before hostReading
+	waits  waitMeter
 }
 
-// Run measures the host at each interval until ctx ends.
-func (h *Host) Run(ctx context.Context) {
-	before, _ := readHost()
-	for sleep.UntilNext(ctx, Interval) {
-		now, known := readHost()
-		if known && before.ticks > 0 && now.ticks > before.ticks {
-			now.CPUs = now.CPUsTotal * min(1, max(0, (now.busy-before.busy)/(now.ticks-before.ticks)))
-			h.add(time.Now().Round(Interval), now.Load)
-		}
-		before = now
+// measure returns the usage in the seconds since its last call; nil if that is unknown.
+func (h *hostMeter) measure(at time.Time, seconds float32) *history.Usage {
+	usage := &history.Usage{}
+	h.waits.measure(at, func(resource string) string { return "/proc/pressure/" + resource }, usage)
+	before := h.before
+	now, known := readHost()
+	if h.before = now; !known || before.ticks == 0 || now.ticks <= before.ticks {
+		return nil
 	}
+	now.CPUs = now.CPUsTotal * min(1, max(0, (now.busy-before.busy)/(now.ticks-before.ticks)))
+	h.latest.Store(&now.Load)
+	usage.Cpus, usage.CpusTotal = float32(now.CPUs)*seconds, float32(now.CPUsTotal)*seconds
+	usage.Mem, usage.MemTotal = float32(now.Mem)*seconds, float32(now.MemTotal)*seconds
+	return usage
 }
 
 // hostReading is one measurement. Load.CPUs is unset, because it is the difference of two readings. busy and ticks are the used and
@@ -110,26 +108,19 @@ func readHost() (r hostReading, known bool) {
 	return r, true
 }
 
-func (h *Host) add(at time.Time, load Load) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	start := at.Truncate(hostPeriod).Unix()
-	// The list can contain later samples if the clock was set back.
-	h.samples = slices.DeleteFunc(h.samples, func(one LoadSample) bool { return one.Time > start || one.Time < start-int64(keep.Seconds()) })
-	if len(h.samples) == 0 || h.samples[len(h.samples)-1].Time != start {
-		h.samples, h.count = append(h.samples, LoadSample{Time: start}), 0
-	}
-	last := &h.samples[len(h.samples)-1]
-	h.count++
-	h.latest, last.Load = load, last.plus(1/h.count, load.plus(-1, last.Load))
-}
-
 // Loads returns the response of the agent with this ID. It is empty until the first measurement.
-func (h *Host) Loads(agent string) Loads {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.samples) == 0 {
+func (h *History) Loads(agent string) Loads {
+	latest, now := h.host.latest.Load(), time.Now()
+	if latest == nil {
 		return SumLoads()
 	}
-	return SumLoads(Loads{Hosts: map[string]Load{agent: h.latest}, Samples: h.samples})
+	loads := Loads{Hosts: map[string]Load{agent: *latest}}
+	query := history.Query{Since: now.Add(-keep).Truncate(history.Minute), Until: now, Interval: history.Minute}
+	for _, one := range samples.Select(h.WorkDir, "", query, func(history.Key) bool { return false }).Intervals {
+		if average := func(sum float32) float64 { return float64(sum / one.Seconds) }; one.Host.GetCpusTotal() > 0 {
+			load := Load{average(one.Host.Cpus), average(one.Host.CpusTotal), average(one.Host.Mem), average(one.Host.MemTotal)}
+			loads.Samples = append(loads.Samples, LoadSample{one.Time, load})
+		}
+	}
+	return SumLoads(loads)
 }

@@ -1,5 +1,5 @@
-// Package usage measures the containers in which an agent's tasks run. Prometheus reads the current values, and the
-// charts of the web UI read the samples of the last hour.
+// Package usage measures the containers in which an agent's tasks run. Prometheus reads the current values, autoscaling
+// reads the last hour of each task, and package samples stores a week of the host and of its apps and jobs.
 package usage
 
 import (

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 )
@@ -23,7 +25,7 @@ const (
 	Timeout = 10 * time.Second
 	// Concurrency is the maximum number of agents that the master asks at the same time for one purpose.
 	Concurrency = 16
-	// maxResponse applies to Collect. The largest response is the usage of 200 tasks, with 361 samples of 4 numbers.
+	// maxResponse applies to Each. The largest response is the usage of 200 tasks, with 361 samples of 4 numbers.
 	maxResponse = 8 << 20
 )
 
@@ -64,35 +66,57 @@ func (c *Client) Get(ctx context.Context, client *http.Request, address, path st
 	return c.SendFor(client, request)
 }
 
-// Collect reads JSON from several agents with the client's credentials. paths contains the path for each agent ID. It returns the
-// successful responses in any order.
-func Collect[Response any](c *Client, r *http.Request, paths map[string]string) (responses []Response) {
+// ErrDisconnected is the error for a host without a connected agent.
+var ErrDisconnected = errors.New("its agent is not connected")
+
+// Each reads from several agents with the client's credentials. paths contains the path for each agent ID. It calls use once for each
+// agent, concurrently, with the body of the response or with an error.
+func (c *Client) Each(r *http.Request, paths map[string]string, use func(agent string, body io.Reader, err error)) {
 	ctx, cancel := context.WithTimeout(r.Context(), Timeout)
 	defer cancel()
-	var mu sync.Mutex
-	var readers errgroup.Group
-	readers.SetLimit(Concurrency)
-	for agent, path := range paths {
+	read := func(agent string) error {
 		address := c.Address(agent)
 		if address == "" {
-			continue
+			return ErrDisconnected
 		}
+		answer, err := c.Get(ctx, r, address, paths[agent])
+		if err != nil {
+			return errors.New("its agent doesn't respond: " + handler.Reason(ctx, err))
+		}
+		defer answer.Body.Close()
+		switch answer.StatusCode {
+		case http.StatusOK:
+			use(agent, http.MaxBytesReader(nil, answer.Body, maxResponse), nil)
+			return nil
+		case http.StatusNotFound:
+			return errors.New("its agent needs an upgrade")
+		}
+		return errors.New("its agent responds with " + answer.Status)
+	}
+	var readers errgroup.Group
+	readers.SetLimit(Concurrency)
+	for agent := range paths {
 		readers.Go(func() error {
-			answer, err := c.Get(ctx, r, address, path)
-			if err != nil {
-				return nil
-			}
-			defer answer.Body.Close()
-			var response Response
-			if answer.StatusCode == http.StatusOK && json.NewDecoder(io.LimitReader(answer.Body, maxResponse)).Decode(&response) == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				responses = append(responses, response)
+			if err := read(agent); err != nil {
+				use(agent, nil, err)
 			}
 			return nil
 		})
 	}
 	readers.Wait()
+}
+
+// Collect is like Each for JSON. It returns the successful responses in any order.
+func Collect[Response any](c *Client, r *http.Request, paths map[string]string) (responses []Response) {
+	var mu sync.Mutex
+	c.Each(r, paths, func(_ string, body io.Reader, err error) {
+		var response Response
+		if err == nil && json.NewDecoder(body).Decode(&response) == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			responses = append(responses, response)
+		}
+	})
 	return responses
 }
 

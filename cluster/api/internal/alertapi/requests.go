@@ -56,6 +56,15 @@ func askAlerter[Response interface{ GetError() string }](s *Server, request prot
 	return response, nil
 }
 
+// Past returns the problems and the finished deployments of the last week, for all groups.
+func (s *Server) Past() ([]*alerts.Problem, error) {
+	all, err := askAlerter[*alerts.AlertsListed](s, &alerts.ListAlerts{History: true, Deployments: true})
+	if refusal, is := errors.AsType[*web.Refusal](err); is {
+		return nil, errors.New(refusal.Text)
+	}
+	return all.GetProblems(), err
+}
+
 func (s *Server) listAlerts(w http.ResponseWriter, r *http.Request) error {
 	all, err := askAlerter[*alerts.AlertsListed](s, &alerts.ListAlerts{History: web.Query(r).Get("history") == "true"})
 	if err != nil {

@@ -8,4 +8,5 @@ http_credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
 authenticate_http_readwrite: true
 stay_gone: true
+balancer_dir: /var/lib/troupe-lb
 task_log_links: /var/log/troupe/tasks

@@ -18,8 +18,8 @@ func DefineFlags(command *cobra.Command) {
 	set.IntVar(lines, "tail", -1, "")
 	set.Lookup("tail").Hidden = true
 	set.BoolP("previous", "p", false, "print the output of the task before, such as the instance that was replaced")
-	set.Var(new(age), "since", "print only output of this last period, such as 10m or 1d, or since a time such as '2026-12-01 08:00'")
-	set.Var(new(age), "until", "omit output of this last period, such as 8h, or after a time")
+	set.Var(new(Age), "since", "print only output of this last period, such as 10m or 1d, or since a time such as '2026-12-01 08:00'")
+	set.Var(new(Age), "until", "omit output of this last period, such as 8h, or after a time")
 	set.String("grep", "", "print only lines that match this regular expression; (?i) at its beginning ignores case")
 	set.Bool("timestamps", false, "print the time before each line")
 }
@@ -42,14 +42,14 @@ func Of(command *cobra.Command) Options {
 	o.Timestamps, _ = set.GetBool("timestamps")
 	o.Lines, _ = set.GetInt("lines")
 	o.Grep, _ = set.GetString("grep")
-	o.Since, o.Until = time.Duration(*set.Lookup("since").Value.(*age)), time.Duration(*set.Lookup("until").Value.(*age))
+	o.Since, o.Until = time.Duration(*set.Lookup("since").Value.(*Age)), time.Duration(*set.Lookup("until").Value.(*Age))
 	return o
 }
 
-// age is a flag for a duration, or for the time since a moment.
-type age time.Duration
+// Age is a flag for a duration, or for the time since a moment.
+type Age time.Duration
 
-func (a *age) Set(text string) error {
+func (a *Age) Set(text string) error {
 	d, err := flags.ParseDuration(text)
 	if at, isTime := parseTime(text); isTime {
 		if d, err = time.Since(at), nil; d <= 0 {
@@ -61,18 +61,18 @@ func (a *age) Set(text string) error {
 	if d <= 0 {
 		err = errors.New("must be greater than zero")
 	}
-	*a = age(d)
+	*a = Age(d)
 	return err
 }
 
-func (a *age) String() string {
+func (a *Age) String() string {
 	if *a == 0 {
 		return ""
 	}
 	return time.Duration(*a).String()
 }
 
-func (a *age) Type() string { return "duration" }
+func (a *Age) Type() string { return "duration" }
 
 // parseTime reads the times that commands and notifications print. Without a zone, they are local.
 func parseTime(text string) (at time.Time, isTime bool) {

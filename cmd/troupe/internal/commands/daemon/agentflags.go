@@ -87,6 +87,8 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	f.modules = defineModuleFlags(set, "modules of Mesos, in JSON; only settings of container loggers and oversubscription are used")
 	f.loggerFlags = defineLoggerFlags(set, f.modules)
 	set.TextVar(&options.TaskLogLinks, "task_log_links", "directory for links to the output of tasks, for log collectors (see docs/operations/monitoring.md)")
+	options.BalancerDir = defaultServiceDir("lb")
+	set.TextVar(&options.BalancerDir, "balancer_dir", "--work_dir of the load balancer on this host, whose history the agent serves; empty: none")
 	set.TextFunc("secret_resolver", "", "first source of secrets for tasks: "+secret.Help(), flags.Into(&options.Secrets, secret.New))
 
 	set.Section("Isolation")

@@ -237,6 +237,9 @@ func (f *localFlags) start(ctx context.Context, workDir string, port uint16, isF
 		agent.Share = int(*f.agents)
 		agent.ShareIndex = int(i)
 		agent.Attended = true
+		if agent.BalancerDir = ""; i == 0 { // Otherwise each request would count once for each agent.
+			agent.BalancerDir = filepath.Join(workDir, "domains")
+		}
 		if !agentFlags.set.Changed("named_ports") && os.Geteuid() != 0 {
 			agent.Network.HostPorts.Named = false
 		}

@@ -3,10 +3,12 @@ package tasks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,22 +16,38 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 func newTopCommand() *cobra.Command {
 	command := target.Reader(&cobra.Command{
-		Use:   "top",
-		Short: "Show live resource usage of the cluster and its tasks",
+		Use:   "top [APP | GROUP | JOB | HOST]",
+		Short: "Show resource usage, live or of the last week",
 		Long: `Show total, allocated and used resources of the cluster, and the tasks with the highest usage. The view is updated continuously on a
-terminal, and printed once otherwise. Tasks that share an executor are combined under the id of the executor.`,
-		Args: cli.NoArguments,
+terminal, and printed once otherwise. Tasks that share an executor are combined under the id of the executor.
+
+With --since or a name, show the history instead: requests, latency and usage, the worst minutes, and the deployments, restarts and
+problems of that time. Hosts keep each minute for a day, and each quarter hour for a week.`,
+		Example: "  troupe top\n  troupe top --since=12h /shop/web",
+		Args:    cli.Arguments(0, 1, "an app, a group, a job or a host"),
 	})
 	set := flags.On(command.Flags())
 	by := set.Text("by", "cpus", "sort order: cpus or mem")
-	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
+	since, until := taskoutput.Age(time.Hour), taskoutput.Age(0)
+	set.Var(&since, "since", "show the history of this last period, such as 12h or 7d, or since a time such as '2026-12-01 08:00'")
+	set.Var(&until, "until", "omit the history of this last period, such as 8h, or after a time")
+	listing := cli.DefineListing(set)
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		if err := set.OneOf("by", "cpus", "mem"); err != nil {
 			return cli.UsageError{Err: err}
+		}
+		if len(args) > 0 || slices.ContainsFunc([]string{"since", "until", "output", "watch"}, set.Changed) {
+			if until >= since {
+				return cli.UsageError{Err: errors.New("--since must be before --until")}
+			}
+			query := historyQuery{name: strings.Join(args, ""), since: time.Duration(since), until: time.Duration(until), byMemory: *by == "mem"}
+			return listing.Print(command, func(ctx context.Context) (cli.Listed, error) { return query.fetch(ctx, leader) })
 		}
 		top, out := &topView{leader: leader, byMemory: *by == "mem"}, command.OutOrStdout()
 		if cli.IsScreen(out) {

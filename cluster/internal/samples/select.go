@@ -1,0 +1,98 @@
+package samples
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/troupe-project/troupe/messages/history"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// maxExits limits a Selection to the latest exits.
+const maxExits = 5000
+
+// Select adds up the samples of a host for a query. It omits the workloads that the reader may not view. A directory can be empty.
+func Select(agentDir, balancerDir string, query history.Query, mayView func(history.Key) bool) *history.Selection {
+	s := &selector{query: query, mayView: mayView, intervals: map[int64]*history.Interval{}, workloads: map[history.Key]*workload{}}
+	for sample := range Read(agentDir, query.Interval, query.Since, query.Until) {
+		s.addUsage(sample)
+	}
+	for sample := range Read(balancerDir, query.Interval, query.Since, query.Until) {
+		s.addTraffic(sample)
+	}
+	selection := &history.Selection{Exits: s.exits[max(0, len(s.exits)-maxExits):]}
+	selection.Intervals = slices.SortedFunc(maps.Values(s.intervals), func(a, b *history.Interval) int { return cmp.Compare(a.Time, b.Time) })
+	for _, one := range s.workloads {
+		if one.total != nil {
+			selection.Totals = append(selection.Totals, one.total)
+		}
+	}
+	return selection
+}
+
+type selector struct {
+	query     history.Query
+	mayView   func(history.Key) bool
+	intervals map[int64]*history.Interval
+	workloads map[history.Key]*workload
+	exits     []*history.Workload
+}
+
+// workload caches the decisions about a workload, which occurs in hundreds of samples.
+type workload struct {
+	visible bool
+	total   *history.Workload // nil unless it is visible and selected
+}
+
+func (s *selector) workload(key history.Key) *workload {
+	found := s.workloads[key]
+	if found == nil {
+		found = &workload{visible: s.mayView(key)}
+		if found.visible && s.query.Selects(key) {
+			found.total = key.Workload()
+		}
+		s.workloads[key] = found
+	}
+	return found
+}
+
+func (s *selector) interval(start int64) *history.Interval {
+	if s.intervals[start] == nil {
+		s.intervals[start] = &history.Interval{Time: start}
+	}
+	return s.intervals[start]
+}
+
+func (s *selector) addUsage(sample *history.Sample) {
+	sum := s.interval(sample.Time)
+	sum.Seconds, sum.Host, sum.AgentStarted = sum.Seconds+sample.Seconds, sum.Host.Add(sample.Host), cmp.Or(sum.AgentStarted, sample.AgentStarted)
+	for _, one := range sample.Workloads {
+		known := s.workload(one.Key())
+		if !known.visible {
+			continue
+		}
+		if cpus := one.Usage.GetCpus(); cpus > sum.Busiest.GetUsage().GetCpus() {
+			sum.Busiest = one.Key().Workload()
+			sum.Busiest.Usage = &history.Usage{Cpus: cpus}
+		}
+		if one.Exit != nil {
+			exit := one.Key().Workload()
+			exit.Exit, exit.Usage = one.Exit, &history.Usage{Restarts: one.Usage.GetRestarts()}
+			s.exits = append(s.exits, exit)
+		}
+		if known.total != nil {
+			sum.Usage, known.total.Usage = sum.Usage.Add(one.Usage), known.total.Usage.Add(one.Usage)
+		}
+	}
+}
+
+func (s *selector) addTraffic(sample *history.Sample) {
+	sum := s.interval(sample.Time)
+	sum.TrafficSeconds += sample.Seconds
+	for _, one := range sample.Workloads {
+		if total := s.workload(history.Key{Name: one.Name, Group: appid.Parent(one.Name)}).total; total != nil {
+			sum.Traffic, total.Traffic = sum.Traffic.Add(one.Traffic), total.Traffic.Add(one.Traffic)
+		}
+	}
+}
