@@ -63,7 +63,8 @@ type finisher interface {
 	Finish(launch *Launch) error
 }
 
-// Networked is implemented by isolators that connect containers to networks other than the host network.
+// Networked is implemented by isolators that connect containers to networks other than the host network. Their Prepare runs at the
+// same time as Prepare and Shape of the earlier isolators.
 type Networked interface {
 	// Networks returns the networks of a container with its IP addresses. It returns none if the container uses the
 	// host network. The argument info is the requested configuration.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -38,6 +39,9 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 		{Fetching, StepFetch, ct.fetch},
 		{Running, StepStart, ct.start},
 	}
+	if !ct.isPod() {
+		go ct.containerizer.spare.renew() // A missing shim starts while the container is prepared.
+	}
 	var took LaunchSteps
 	for _, step := range steps {
 		err := ct.enter(step.state)
@@ -63,7 +67,7 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 	}
 	ct.containerizer.mu.Unlock()
 	ct.takeLaunched()(pid, nil)
-	go ct.containerizer.spare.renew()
+	time.AfterFunc(renewDelay, ct.containerizer.spare.renew)
 	for _, pending := range signals {
 		if err := ct.signal(pending.signal, pending.tree); err != nil {
 			ct.containerizer.options.Log.Warn().Err(err).Str("container", ct.key).Msg("failed to signal a container")
@@ -203,14 +207,8 @@ func (ct *container) buildSpec(account *host.Account) error {
 		return err
 	}
 	launch := &Launch{Order: order, Spec: ct.spec, Parent: parent}
-	for _, isolator := range ct.isolators() {
-		err := isolator.Prepare(ct.ctx, order)
-		if shaper, ok := isolator.(Shaper); ok && err == nil {
-			err = shaper.Shape(ct.ctx, launch)
-		}
-		if err != nil {
-			return fmt.Errorf("isolator %s: %w", isolator.Name(), err)
-		}
+	if err := ct.prepareIsolators(launch); err != nil {
+		return err
 	}
 	if err := ct.ownVolumesAsImageUser(); err != nil {
 		return fmt.Errorf("set the owner of a volume: %w", err)
@@ -237,6 +235,30 @@ func (ct *container) buildSpec(account *host.Account) error {
 	ct.spec.Lingers = ct.awaitsFilters()
 	ct.findNetworks()
 	return ct.writeInitialDirectory()
+}
+
+// prepareIsolators calls Prepare and Shape of each isolator in order. Networks are prepared in the background from the beginning,
+// because they take as long as all other isolators together.
+func (ct *container) prepareIsolators(launch *Launch) error {
+	isolators, order := ct.isolators(), launch.Order
+	prepare := make([]func() error, len(isolators))
+	for i, isolator := range isolators {
+		prepare[i] = sync.OnceValue(func() error { return isolator.Prepare(ct.ctx, order) })
+		if _, ok := isolator.(Networked); ok {
+			go prepare[i]()
+			defer prepare[i]() // After the error of another isolator, Cleanup must not overtake it.
+		}
+	}
+	for i, isolator := range isolators {
+		err := prepare[i]()
+		if shaper, ok := isolator.(Shaper); ok && err == nil {
+			err = shaper.Shape(ct.ctx, launch)
+		}
+		if err != nil {
+			return fmt.Errorf("isolator %s: %w", isolator.Name(), err)
+		}
+	}
+	return nil
 }
 
 func (ct *container) awaitsFilters() bool {

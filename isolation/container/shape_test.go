@@ -2,19 +2,23 @@ package container
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -37,6 +41,55 @@ func newShaped(t *testing.T, buildSpec func(*Launch) error) *testHost {
 		t.Fatal(err)
 	}
 	return &testHost{t: t, Containerizer: containerizer, work: work}
+}
+
+// slowNetwork is prepared when it has received a value from proceed.
+type slowNetwork struct {
+	Defaults
+	proceed    chan struct{}
+	isPrepared atomic.Bool
+	cleaned    chan bool // receives isPrepared
+}
+
+func (*slowNetwork) Name() string { return "network" }
+
+func (*slowNetwork) Networks(*mesos.ContainerID, *mesos.ContainerInfo) []*mesos.NetworkInfo {
+	return nil
+}
+
+func (n *slowNetwork) Prepare(context.Context, *local.LaunchContainer) error {
+	<-n.proceed
+	time.Sleep(10 * time.Millisecond) // A launch that doesn't wait gets ahead.
+	n.isPrepared.Store(true)
+	return nil
+}
+
+func (n *slowNetwork) Cleanup(context.Context, *mesos.ContainerID) error {
+	n.cleaned <- n.isPrepared.Load()
+	return nil
+}
+
+func TestNetworkIsPreparedDuringEarlierIsolators(t *testing.T) {
+	for _, failure := range []error{nil, errors.New("no such image")} {
+		network := &slowNetwork{proceed: make(chan struct{}), cleaned: make(chan bool, 1)}
+		h := newShaped(t, func(*Launch) error {
+			select {
+			case network.proceed <- struct{}{}:
+			case <-time.After(hosttest.Patience):
+				t.Error("the network waits for the earlier isolator")
+				close(network.proceed)
+			}
+			return failure
+		})
+		h.options.Isolators = append(h.options.Isolators, network)
+		l := h.launch(h.shell("c1", "true"))
+		if !errors.Is(l.failure, failure) || !network.isPrepared.Load() || !<-network.cleaned {
+			t.Errorf("the launch has ended before the network was prepared, or with %v instead of %v", l.failure, failure)
+		}
+		if l.failure == nil {
+			l.end()
+		}
+	}
 }
 
 // pidsCgroup creates a cgroup for the test.

@@ -251,6 +251,9 @@ func (s *shimPool) keep(idle *idleShim) {
 	}
 }
 
+// renewDelay is the time between a launch and the start of a shim for the next one. The command gets the processors first.
+const renewDelay = 50 * time.Millisecond
+
 // renew starts a shim in advance if there is no idle one. It ignores errors, because the next launch tries again.
 func (s *shimPool) renew() {
 	s.mu.Lock()

@@ -2,6 +2,7 @@ package isolators
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 
@@ -30,7 +31,8 @@ func TestHostMountsAreKnown(t *testing.T) {
 	for _, isolator := range made {
 		if shaper, ok := isolator.(container.Shaper); ok {
 			t.Cleanup(func() { isolator.Cleanup(context.Background(), order.GetContainerId()) })
-			if err := shaper.Shape(t.Context(), &container.Launch{Order: order, Spec: spec}); err != nil {
+			launch := &container.Launch{Order: order, Spec: spec}
+			if err := errors.Join(isolator.Prepare(t.Context(), order), shaper.Shape(t.Context(), launch)); err != nil {
 				t.Fatal(err)
 			}
 		}

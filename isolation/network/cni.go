@@ -133,6 +133,33 @@ func (i *cni) folder(id *mesos.ContainerID) string {
 	return filepath.Join(i.directory, containerName(id))
 }
 
+// wantedNetworks returns the networks in which a container gets interfaces of its own.
+func wantedNetworks(order *local.LaunchContainer) []*mesos.NetworkInfo {
+	info := order.GetContainer()
+	if hosttask.IsRestricted(order.GetLabels()) || routing.SharedWith(info) != "" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(info.GetNetworkInfos()), func(n *mesos.NetworkInfo) bool { return n.GetName() == "" })
+}
+
+// Prepare implements container.Isolator. It creates the container's network.
+func (i *cni) Prepare(ctx context.Context, order *local.LaunchContainer) error {
+	wanted := wantedNetworks(order)
+	if len(wanted) == 0 {
+		return nil
+	}
+	attachments, err := i.plan(wanted)
+	if err != nil {
+		return err
+	}
+	for n := range attachments {
+		if err := attachments[n].limitPorts(order.GetLabels()); err != nil {
+			return err
+		}
+	}
+	return i.attach(ctx, order.GetContainerId(), hostname(order.GetContainerId(), order.GetContainer()), attachments)
+}
+
 // Shape implements container.Shaper.
 func (i *cni) Shape(ctx context.Context, launch *container.Launch) error {
 	id, info := launch.Order.GetContainerId(), launch.Order.GetContainer()
@@ -148,21 +175,12 @@ func (i *cni) Shape(ctx context.Context, launch *container.Launch) error {
 	if app := routing.SharedWith(info); app != "" {
 		return i.share(launch, app)
 	}
-	wanted := slices.DeleteFunc(slices.Clone(info.GetNetworkInfos()), func(n *mesos.NetworkInfo) bool { return n.GetName() == "" })
-	if len(wanted) == 0 {
+	if len(wantedNetworks(launch.Order)) == 0 {
 		return nil
 	}
-	attachments, err := i.plan(wanted)
-	if err != nil {
-		return err
-	}
-	for n := range attachments {
-		if err := attachments[n].limitPorts(launch.Order.GetLabels()); err != nil {
-			return err
-		}
-	}
-	if err := i.attach(ctx, id, hostname(id, info), attachments); err != nil {
-		return err
+	attachments, err := readRecord(i.folder(id))
+	if len(attachments) == 0 {
+		return fmt.Errorf("read the network record of the container: %w", cmp.Or(err, os.ErrNotExist))
 	}
 	enter(launch, i.folder(id))
 	return i.Guard.Add(ctx, i.guarded(launch.Order, attachments))

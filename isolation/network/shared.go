@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,15 +38,8 @@ func (i *cni) share(launch *container.Launch, app string) error {
 	if len(launch.Order.GetContainer().GetNetworkInfos()) > 1 || len(launch.Order.GetContainer().GetNetworkInfos()[0].GetPortMappings()) > 0 {
 		return fmt.Errorf("a container in the network of %s can't have other networks or host ports; publish the ports in that app", app)
 	}
-	owner := i.newestInstance(app)
-	// The owner has its own copies of the files, which it can change; a VPN client sets the name server.
-	copies, targets := filepath.Join(filepath.Dir(launch.Spec.Directory), filepath.Base(owner)), map[string]string{}
-	for _, name := range etcFiles {
-		if _, err := os.Stat(filepath.Join(copies, name)); err == nil {
-			targets[name] = filepath.Join(copies, name)
-		}
-	}
-	if owner == "" || len(targets) == 0 {
+	owner, targets := i.newestInstance(app, filepath.Dir(launch.Spec.Directory))
+	if owner == "" {
 		return fmt.Errorf("the container uses the network of %s, but this agent runs no instance of it with the type DOCKER on the network %s", app, routing.Name)
 	}
 	targets[ownerLink] = owner
@@ -67,19 +61,36 @@ func (i *cni) share(launch *container.Launch, app string) error {
 	return nil
 }
 
-// newestInstance returns the folder of the app's running instance that was connected last; empty if there is none.
-func (i *cni) newestInstance(app string) (newest string) {
+// newestInstance returns the folder of the app's running instance that was connected last, and its etcCopies; empty if there is none.
+// An instance whose image is still being pulled has a network, but no copies.
+func (i *cni) newestInstance(app, containersDir string) (newest string, copies map[string]string) {
 	var connected time.Time
+	isInstance := func(a attachment) bool {
+		return a.usesOnly(routerPlugin) && routing.Label(a.info(), routing.ServiceLabel) == app
+	}
 	for _, folder := range i.runningWith(recordFile) {
 		attachments, _ := readRecord(folder) // Networks logs the error.
 		info, err := os.Stat(filepath.Join(folder, recordFile))
-		for _, a := range attachments {
-			if err == nil && a.usesOnly(routerPlugin) && routing.Label(a.info(), routing.ServiceLabel) == app && info.ModTime().After(connected) {
-				newest, connected = folder, info.ModTime()
-			}
+		if err != nil || !slices.ContainsFunc(attachments, isInstance) || !info.ModTime().After(connected) {
+			continue
+		}
+		if own := etcCopies(filepath.Join(containersDir, filepath.Base(folder))); len(own) > 0 {
+			newest, copies, connected = folder, own, info.ModTime()
 		}
 	}
-	return newest
+	return newest, copies
+}
+
+// etcCopies returns the paths of the etcFiles in a container's runtime directory, by name. The container can change them; a VPN client
+// sets the name server.
+func etcCopies(directory string) map[string]string {
+	copies := map[string]string{}
+	for _, name := range etcFiles {
+		if _, err := os.Stat(filepath.Join(directory, name)); err == nil {
+			copies[name] = filepath.Join(directory, name)
+		}
+	}
+	return copies
 }
 
 // runningWith returns the folders that have a file and a network namespace.
