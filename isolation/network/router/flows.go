@@ -18,6 +18,10 @@ import (
 // an overloaded host searches less often.
 const minSearchPause, maxSearchPause, pauseFactor = 500 * time.Millisecond, 5 * time.Second, 20
 
+// searchDelay lets the replacement of a container start first, and its changes share the search. While the kernel walks its table, it
+// delays other changes of namespaces and mounts by about 10 ms. A TCP client repeats its first packet only after a second.
+const searchDelay = 100 * time.Millisecond
+
 // destination is a virtual address with all its ports, or a published port.
 type destination struct {
 	address  netip.Addr
@@ -68,6 +72,7 @@ func newFlows() *flows {
 // run searches after each call of clean that needs it.
 func (f *flows) run(space namespace, log zerolog.Logger) {
 	for range f.wake {
+		time.Sleep(searchDelay)
 		stale := f.take()
 		if stale == nil {
 			continue
@@ -80,7 +85,7 @@ func (f *flows) run(space namespace, log zerolog.Logger) {
 		if f.addContacts(s.contacted, err == nil); err != nil {
 			log.Warn().Err(err).Msg("failed to end the flows to removed instances")
 		}
-		time.Sleep(min(max(pauseFactor*time.Since(began), minSearchPause), maxSearchPause))
+		time.Sleep(min(max(pauseFactor*time.Since(began), minSearchPause), maxSearchPause) - searchDelay)
 	}
 }
 
