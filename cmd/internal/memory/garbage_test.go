@@ -49,8 +49,10 @@ func TestMemoryIsReleasedAfterBursts(t *testing.T) {
 			apart       time.Duration
 			want        int
 		}{{burst, calm / 2, 1}, {2 * burst, 2 * calm, 1}, {burst - 1, calm / 2, 1}, {3 * burst, calm / 2, 2}} {
-			for range step.collections {
-				collected()
+			for n := range step.collections {
+				if got, want := collected(), step.apart < calm && n+1 >= burst; got != want {
+					t.Errorf("collection %d at intervals of %v: it is part of a burst: %t, want %t", n+1, step.apart, got, want)
+				}
 				hosttest.Advance(step.apart)
 			}
 			hosttest.Advance(2 * calm)
