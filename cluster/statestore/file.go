@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -42,6 +43,7 @@ type File struct {
 	disk *os.File // closed by db
 	// extendedAt is the end of the used pages when the file last got its whole headroom. The lock of transactions protects it.
 	extendedAt int64
+	releaseDue atomic.Bool
 }
 
 // OpenFile opens the registry in workDir, and creates both if necessary. It fails with ErrInUse if another process uses
@@ -255,15 +257,19 @@ func (f *File) Store(put []*local.Entry, delete []string) error {
 		}
 		return putSum(tx, sum)
 	})
-	if err == nil {
-		f.release()
+	if err == nil && !f.releaseDue.Swap(true) {
+		time.AfterFunc(releaseDelay, f.release)
 	}
 	return err
 }
 
+// releaseDelay lets a series of writes share their pages. Mapping them for each write would take a fifth of its CPU time.
+const releaseDelay = 200 * time.Millisecond
+
 // release removes the file's pages from this process's memory. bbolt maps the file, and every page that was read would
 // otherwise count as memory of the process. The pages remain in the kernel's cache.
 func (f *File) release() {
+	f.releaseDue.Store(false)
 	f.view(func(tx *bbolt.Tx) error { // The transaction prevents the file from being remapped.
 		dropPages(f.db.Info().Data, uintptr(tx.Size()))
 		return nil

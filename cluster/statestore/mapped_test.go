@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -28,9 +29,12 @@ func TestFileMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := resident(t, filepath.Join(dir, fileName)); got > entries*size/1024/2 {
-		t.Errorf("%d kB of the file are in memory after a change", got)
-	}
+	hosttest.Eventually(t, "the release of the pages", func() error {
+		if got := resident(t, filepath.Join(dir, fileName)); got > entries*size/1024/2 {
+			return fmt.Errorf("%d kB of the file are in memory after a change", got)
+		}
+		return nil
+	})
 	if read, err := file.Fetch(); err != nil || len(read) != entries {
 		t.Fatalf("%d entries, %v", len(read), err)
 	}
