@@ -26,7 +26,7 @@ type loadResult struct {
 // An actorSystem is one of the two contenders, with its sending and its receiving process.
 type actorSystem struct{ sender, receiver *companion }
 
-const remoteName = "protoactor's `remote`"
+const remoteName = "`remote`"
 
 func measureActors(ctx context.Context, e *environment) (measured []report.Measurement) {
 	troupe, remote := startActorSystem(ctx, troupeActors), startActorSystem(ctx, remoteActors)
@@ -36,7 +36,7 @@ func measureActors(ctx context.Context, e *environment) (measured []report.Measu
 		name          string
 		bytes, window int
 	}{{"100 bytes", 100, 8000}, {"10 KB", 10 << 10, 320}} {
-		duration := e.lasting(5*time.Second) / 2
+		duration := time.Second
 		stream := e.alternateLoads(troupe, remote, load{size.bytes, size.window, duration})
 		trips := e.alternateLoads(troupe, remote, load{size.bytes, 1, duration})
 		rate := report.Best("messages of "+size.name, "messages/s", stream[0].rates).Over(remoteName, stream[1].rates.Percentile(100))

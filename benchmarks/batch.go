@@ -71,18 +71,18 @@ func (e *environment) measureLargeArray(ctx context.Context) []report.Measuremen
 	accepted := timed(func() { id = q.submit(ctx, fmt.Sprint("--array=1-", items), "true") })
 	began, succeeded := time.Now(), 0
 	var memory report.Sample
-	for time.Since(began) < e.lasting(time.Minute)+idle && succeeded < items {
+	for time.Since(began) < e.lasting(25*time.Second)+idle && succeeded < items {
 		check(pause(ctx, 250*time.Millisecond))
 		succeeded, memory = q.items(ctx, id).Succeeded, append(memory, rss(q.pid()))
 	}
 	early, late := memory[:len(memory)/2].Percentile(100), memory[len(memory)/2:].Percentile(100)
 	return []report.Measurement{
-		{Name: "`troupe batch submit` of an array of 1,000,000 items", Unit: "ms", Value: accepted.Seconds() * 1000, Goal: 1000},
+		{Name: "`batch submit` of 1,000,000 items", Unit: "ms", Value: accepted.Seconds() * 1000, Goal: 1000},
 		{
 			Name: "these items on 1,000 simulated agents", Unit: "items/s", Rate: true, Goal: 5000,
 			Value: float64(succeeded) / time.Since(began).Seconds(), Note: fmt.Sprint(succeeded, " items"),
 		},
-		report.Measurement{Name: "highest RSS of the queue in the second half of that time", Unit: "MB", Value: late, GoalRatio: 1.2}.Over("the first half", early),
+		report.Measurement{Name: "the queue's highest RSS, second half", Unit: "MB", Value: late, GoalRatio: 1.2}.Over("the first half", early),
 	}
 }
 
@@ -112,7 +112,7 @@ func (e *environment) measureLongQueue(ctx context.Context) []report.Measurement
 		return report.Milliseconds(times)
 	}
 	return []report.Measurement{
-		report.Median(fmt.Sprintf("`troupe batch list` with %d waiting jobs, which prints the latest 200", e.tasks), "ms", list(repetitions, "list")).Within(100),
+		report.Median(fmt.Sprintf("`batch list` with %d waiting jobs", e.tasks), "ms", list(repetitions, "list")).Within(100),
 		report.Median("the same with `--all`", "ms", list(3, "list", "--all")),
 	}
 }

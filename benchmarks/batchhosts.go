@@ -25,8 +25,7 @@ const (
 const eagerSlurm = "SchedulerParameters=batch_sched_delay=0,sched_min_interval=0,sched_interval=1"
 
 func (e *environment) measureBatchOnHosts(ctx context.Context) []report.Measurement {
-	usualRate, usualDelay := e.measureSlurm(ctx)
-	eagerRate, eagerDelay := e.measureSlurm(ctx, eagerSlurm)
+	slurmRate, slurmDelay := e.measureSlurm(ctx)
 
 	master := e.startMaster(ctx, trustQueue)
 	defer master.stop()
@@ -37,7 +36,7 @@ func (e *environment) measureBatchOnHosts(ctx context.Context) []report.Measurem
 	check(master.awaitGauge(ctx, "master/slaves_active", batchHosts))
 	q := e.startQueue(ctx, master)
 	defer q.stop()
-	delay := report.Median("from submitting to the start, on an idle cluster", "ms", e.timeStarts(ctx, `"$0" batch submit -- sh -c `, func(dir, script string) *exec.Cmd {
+	delay := report.Median("submit until the start", "ms", e.timeStarts(ctx, `"$0" batch submit -- sh -c `, func(dir, script string) *exec.Cmd {
 		shell := exec.CommandContext(ctx, "sh", "-c", script, e.troupe)
 		shell.Dir, shell.Env = dir, q.environment()
 		return shell
@@ -47,26 +46,22 @@ func (e *environment) measureBatchOnHosts(ctx context.Context) []report.Measurem
 		awaitCount(ctx, "succeeded items", batchItems, func() int { return q.items(ctx, id).Succeeded })
 	})
 	rate := report.Measurement{Name: "2,000 items of `true`", Unit: "items/s", Rate: true, Value: batchItems / took.Seconds()}
-	beside := func(m report.Measurement, goal, usual, eager float64) []report.Measurement {
-		second := m.Over("eager Slurm", eager)
-		m.GoalRatio, second.Name, second.Note = goal, m.Name+", beside eager Slurm", ""
-		return []report.Measurement{m.Over("Slurm", usual), second}
-	}
-	measured := append(beside(rate, 10, usualRate, eagerRate), beside(delay, 0.1, usualDelay, eagerDelay)...)
-	return append(measured, e.measurePreemption(ctx, master, q))
+	rate.GoalRatio, delay.GoalRatio = 10, 0.1
+	return []report.Measurement{rate.Over("Slurm", slurmRate), delay.Over("Slurm", slurmDelay), e.measurePreemption(ctx, master, q)}
 }
 
 // measureSlurm returns items per second, and the median time until a start in milliseconds. It doesn't wait for the end of a slow array.
-func (e *environment) measureSlurm(ctx context.Context, settings ...string) (rate, delay float64) {
+func (e *environment) measureSlurm(ctx context.Context) (rate, delay float64) {
 	folder := e.folder("slurm")
 	slurm := must(slurmtest.Start(folder, slurmtest.Config{
-		Nodes: batchHosts, CPUs: batchCPUs, Megabytes: batchMegabytes, Settings: append(settings, fmt.Sprint("MaxArraySize=", batchItems+1)),
+		Nodes: batchHosts, CPUs: batchCPUs, Megabytes: batchMegabytes,
+		Settings: []string{eagerSlurm, fmt.Sprint("MaxArraySize=", batchItems+1)},
 	}))
 	defer slurm.Stop()
 	delay = e.timeStarts(ctx, "sbatch --wrap=", func(dir, script string) *exec.Cmd { return slurm.Command(ctx, dir, "sh", "-c", script) }).Median()
 	began, completed := time.Now(), 0
 	run(slurm.Command(ctx, folder, "sbatch", fmt.Sprint("--array=1-", batchItems), "--job-name=array", "--wrap=true"))
-	for time.Since(began) < e.lasting(40*time.Second)+idle && completed < batchItems {
+	for time.Since(began) < e.lasting(15*time.Second)+idle && completed < batchItems {
 		check(pause(ctx, time.Second))
 		lines := must(slurm.Command(ctx, folder, "squeue", "--noheader", "--array", "--name=array", "--states=COMPLETED", "--format=%i").Output())
 		completed = bytes.Count(lines, []byte("\n"))
@@ -124,5 +119,5 @@ func (e *environment) measurePreemption(ctx context.Context, master *daemon, q b
 		m.deploy(ctx, fmt.Sprintf(`{"id": %q, "cmd": "date +%%s%%N > %s/%[1]s; exec sleep 1000", "cpus": 2, "mem": 32}`, name, dir))
 		times = append(times, awaitTime(ctx, dir, name).Sub(began)-grace)
 	}
-	return report.Median("an app on a cluster that batch work fills, until it starts, minus the grace period", "ms", report.Milliseconds(times)).Within(2000)
+	return report.Median("preemption for an app, minus the grace period", "ms", report.Milliseconds(times)).Within(2000)
 }

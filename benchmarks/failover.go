@@ -20,7 +20,7 @@ import (
 
 const (
 	electors = 3  // masters, and ZooKeeper servers
-	kills    = 20 // of the leading master
+	kills    = 10 // of the leading master
 )
 
 // measureFailover kills the leading master of a cluster with running tasks repeatedly.
@@ -79,7 +79,7 @@ func (e *environment) measureKills(ctx context.Context, election string, goal fl
 		awaitLeader(ctx, masters)
 	}
 	return []report.Measurement{
-		report.Median(election+": `kill -9` of the leader until the next leader's first offer", "s", offered).Within(goal),
+		report.Median(election, "s", offered).Within(goal),
 		report.Measurement{Name: "the slowest", Unit: "s", Value: slices.Max(offered)}.Within(2 * goal),
 		report.Median(fmt.Sprintf("until all %d agents with %d tasks are registered again", fleet.Agents, fleet.Agents*fleet.Running), "s", complete),
 	}

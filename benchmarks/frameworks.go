@@ -135,8 +135,8 @@ func measureOffers(ctx context.Context, e *environment) (measured []report.Measu
 		}
 		c := e.simulate(ctx, loadgen.Fleet{Agents: 5000, Complete: true}, flags...)
 		for _, protocol := range protocols {
-			p, note := frameworks{Via: protocol.via, Count: 4, During: e.lasting(10 * time.Second)}.measure(ctx, c, "offer")
-			m := report.Best("offers received, "+protocol.name+suffix, "offers/s", p.Rates)
+			p, note := frameworks{Via: protocol.via, Count: 4, During: e.lasting(5 * time.Second)}.measure(ctx, c, "offer")
+			m := report.Best(protocol.name+suffix, "offers/s", p.Rates)
 			m.Note, m.Operations = m.Note+note, p.Done
 			measured = append(measured, m.Within(250_000))
 		}

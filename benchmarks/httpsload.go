@@ -22,7 +22,7 @@ import (
 const (
 	tlsConnections = 64
 	loadRounds     = 3
-	loadDuration   = 1500 * time.Millisecond
+	loadDuration   = time.Second
 	largePath      = "/large"
 )
 
@@ -52,14 +52,14 @@ type workload struct {
 	overTCP    bool
 }
 
-var pageLoad = workload{name: fmt.Sprintf("requests over TLS on %d connections", tlsConnections), clients: tlsConnections}
+var pageLoad = workload{name: fmt.Sprintf("%d connections", tlsConnections), clients: tlsConnections}
 
 var otherLoads = []workload{
-	{name: "downloads of 1 MB on 8 connections", clients: 8, path: largePath},
-	{name: "uploads of 1 MB on 8 connections", clients: 8, upload: largeBody},
-	{name: "requests with HTTP/2 on 8 connections with 8 streams each", clients: tlsConnections, streams: 8},
-	{name: "new TLS connections with one request, from 16 clients", clients: 16, reconnects: true},
-	{name: fmt.Sprintf("round trips through a TCP port with TLS on %d connections", tlsConnections), clients: tlsConnections, overTCP: true},
+	{name: "downloads of 1 MB", clients: 8, path: largePath},
+	{name: "uploads of 1 MB", clients: 8, upload: largeBody},
+	{name: "HTTP/2", clients: tlsConnections, streams: 8},
+	{name: "new connections", clients: 16, reconnects: true},
+	{name: "TCP port", clients: tlsConnections, overTCP: true},
 }
 
 // compareRates loads the proxies in turn.
@@ -74,13 +74,12 @@ func compareRates(ctx context.Context, builtin, haproxy, traefik entryHost, w wo
 			costs[i] = append(costs[i], float64((cpuTime(host.pid())-before).Microseconds())/(rate*time.Since(began).Seconds()))
 		}
 	}
-	var measured []report.Measurement
-	for i, peer := range []string{"HAProxy", "Traefik"} {
-		baseline := rates[i+1].Percentile(100)
-		measured = append(measured, report.Best(w.name+", beside "+peer, "requests/s", rates[0]).Over(peer, baseline).Within(baseline),
-			report.Median("CPU time of the proxy for one of them", "µs", costs[0]).Over(peer, costs[i+1].Median()))
-	}
-	return measured
+	rate := report.Best(w.name, "requests/s", rates[0]).Over("HAProxy", rates[1].Percentile(100))
+	rate.GoalRatio = 1
+	cost := report.Median("CPU time of the proxy for one of them", "µs", costs[0]).Over("HAProxy", costs[1].Median())
+	cost.Note += fmt.Sprintf("; Traefik %.0f", costs[2].Median())
+	lead := report.Measurement{Name: "the same, relative to Traefik", Unit: "×", Rate: true, Value: rate.Value / rates[2].Percentile(100)}
+	return []report.Measurement{rate, lead.Within(2), cost}
 }
 
 // load sends requests until stop is called, which returns their rate. A broken connection fails the benchmark.

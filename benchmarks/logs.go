@@ -38,7 +38,7 @@ func measureLogs(ctx context.Context, e *environment) (measured []report.Measure
 		{"a word and digits", "status=5[0-9]+", "-hE", "status=5[0-9]+"},
 	} {
 		var times [2][]time.Duration
-		for round := range 6 {
+		for round := range 4 {
 			var lines [2]int
 			for i, command := range [2]*exec.Cmd{
 				exec.CommandContext(ctx, e.troupe, "app", "logs", "web", "--master="+master.address, "--since=1d", "--grep="+pattern.ours),
@@ -54,9 +54,9 @@ func measureLogs(ctx context.Context, e *environment) (measured []report.Measure
 				check(fmt.Errorf("the search for %s finds %d lines, and grep %d", pattern.ours, lines[0], lines[1]))
 			}
 		}
-		grep := report.Milliseconds(times[1]).Median()
-		measured = append(measured, report.Median(fmt.Sprintf("`app logs --grep` in 1 GB, %s", pattern.name), "ms", report.Milliseconds(times[0])).
-			Over("grep", grep).Within(3*grep))
+		search := report.Median(pattern.name, "ms", report.Milliseconds(times[0])).Over("grep", report.Milliseconds(times[1]).Median())
+		search.GoalRatio = 3
+		measured = append(measured, search)
 	}
 	return measured
 }

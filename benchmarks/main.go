@@ -29,7 +29,7 @@ type benchmark struct {
 	run         func(context.Context, *environment) []report.Measurement
 }
 
-// benchmarks are in the order of README.md.
+// benchmarks are in the order in which `all` runs them.
 var benchmarks = []benchmark{
 	{"execute", "troupe execute, and tasks from ACCEPT to their last status", measureExecute},
 	{"logs", "a search in 1 GB of the output of tasks, beside grep", measureLogs},
@@ -104,7 +104,7 @@ func (s size) times(usual int) int {
 }
 
 // standard is the size that the goals refer to.
-var standard = size{agents: 10_000, tasks: 100_000, imageSize: 327, volumeSize: 2048}
+var standard = size{agents: 10_000, tasks: 100_000, imageSize: 327, volumeSize: 1024}
 
 func main() {
 	live.ShrinkRegistries() // for the thousands of nodes of a simulated fleet
@@ -132,7 +132,7 @@ func newCommand() *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true
 	flags := root.Flags()
 	flags.BoolVar(&o.json, "json", false, "print JSON instead of tables")
-	flags.BoolVar(&o.write, "write", false, "update the results in benchmarks/README.md and README.md")
+	flags.BoolVar(&o.write, "write", false, "wait for an idle machine, and update the results in benchmarks/README.md and README.md")
 	flags.StringVar(&o.binary, "binary", "", "troupe binary to measure (default: built from this tree)")
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister; platform has a tenth and a half of them")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams, and of waiting jobs in batch")
@@ -199,14 +199,21 @@ func (o *options) run(ctx context.Context, out io.Writer, names []string) error 
 	defer e.close()
 	e.comparison = o.comparison
 	var runs []report.Run
+	conditions := report.ReadConditions() // before --write changes the work tree
 	for _, b := range chosen {
-		run := report.Run{Benchmark: b.name, Conditions: report.ReadConditions()}
+		if o.write {
+			if err := catch(func() { check(awaitIdleMachine(ctx)) }); err != nil {
+				return fmt.Errorf("%s: %w", b.name, err)
+			}
+		}
+		run, began := report.Run{Benchmark: b.name, Conditions: conditions}, time.Now()
 		if o.former != "" && isAlternated(b.name) {
 			b.run = func(ctx context.Context, e *environment) []report.Measurement { return e.compareVersions(ctx, b.name) }
 		}
 		if err := catch(func() { run.Measurements = b.run(ctx, e) }); err != nil {
 			return fmt.Errorf("%s: %w", b.name, err)
 		}
+		run.Seconds = time.Since(began).Seconds()
 		runs = append(runs, run)
 		if !o.json {
 			run.Print(out)

@@ -48,17 +48,17 @@ func (e *environment) measureManyApps(ctx context.Context) []report.Measurement 
 	must(m.request(ctx, http.MethodPut, "/v2/groups", groupsOf(apps)))
 	m.awaitInstances(ctx, apps*instancesPerApp)
 	launched := report.Measurement{
-		Name: fmt.Sprintf("instances of %d apps, from one request until all are running", apps), Unit: "instances/s", Rate: true,
+		Name: fmt.Sprintf("%d apps until all instances run", apps), Unit: "instances/s", Rate: true,
 		Value: float64(apps*instancesPerApp) / time.Since(began).Seconds(),
 	}
 	check(pause(ctx, idle))
-	memory := report.Measurement{Name: "Marathon with these apps, RSS", Unit: "MB", Value: rss(m.pid())}
+	memory := report.Measurement{Name: "Marathon's RSS", Unit: "MB", Value: rss(m.pid())}
 	var lists []time.Duration
 	for range repetitions {
 		lists = append(lists, timed(func() { must(m.request(ctx, http.MethodGet, "/v2/apps", "")) }))
 	}
 	return []report.Measurement{
-		launched.Within(5000), memory.Within(200),
+		launched.Within(10_000), memory.Within(200),
 		report.Median("`/v2/apps`", "ms", report.Milliseconds(lists)).Within(100),
 		m.measureEvents(ctx),
 	}
@@ -83,7 +83,7 @@ func (m marathon) measureEvents(ctx context.Context) report.Measurement {
 			received.Wait()
 		}))
 	}
-	return report.Median(fmt.Sprintf("a request until the last of %d subscribers receives its event", subscribers), "ms", report.Milliseconds(times)).Within(50)
+	return report.Median(fmt.Sprintf("an event for %d subscribers", subscribers), "ms", report.Milliseconds(times)).Within(50)
 }
 
 func (e *environment) measureOneApp(ctx context.Context, master *daemon) report.Measurement {
@@ -94,7 +94,7 @@ func (e *environment) measureOneApp(ctx context.Context, master *daemon) report.
 		times = append(times, m.deploy(ctx, fmt.Sprintf(`{"id": "/one-%d", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32,
 			"healthChecks": [{"protocol": "COMMAND", "command": {"value": "true"}, "delaySeconds": 0, "intervalSeconds": 1, "timeoutSeconds": 1}]}`, i)))
 	}
-	return report.Median("one app on a real agent, until it is healthy", "ms", report.Milliseconds(times)).Within(150)
+	return report.Median("one app until it is healthy", "ms", report.Milliseconds(times)).Within(150)
 }
 
 // measureMarathonFailover kills the leading one of two instances. The other one receives an app immediately.
@@ -131,7 +131,7 @@ func (e *environment) measureMarathonFailover(ctx context.Context, master *daemo
 		times = append(times, time.Since(began))
 		check(leader.restart(ctx))
 	}
-	return report.Median("`kill -9` of the leading Marathon until the next leader has launched an app", "ms", report.Milliseconds(times)).Within(2000)
+	return report.Median("failover until an app runs", "ms", report.Milliseconds(times)).Within(2000)
 }
 
 func (m marathon) request(ctx context.Context, method, path, body string) ([]byte, error) {

@@ -48,8 +48,8 @@ func measureMove(ctx context.Context, e *environment) (all []report.Measurement)
 			}
 		}
 		for i, samples := range [][2][]time.Duration{times, pauses} {
-			name := fmt.Sprintf("%s for PostgreSQL with %d MB, %s", []string{"time of a move", "downtime"}[i], e.volumeSize, load)
-			m := report.Median(name, "ms", report.Milliseconds(samples[0])).Over("two passes of rsync", report.Milliseconds(samples[1]).Median())
+			name := []string{"move", "downtime"}[i] + ", " + load
+			m := report.Median(name, "ms", report.Milliseconds(samples[0])).Over("rsync", report.Milliseconds(samples[1]).Median())
 			m.GoalRatio = 1.5
 			all = append(all, m)
 		}

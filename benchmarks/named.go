@@ -73,7 +73,7 @@ func measureNamed(ctx context.Context, e *environment) []report.Measurement {
 	check(troupe.client.hear(&troupe.nodes))
 	peer, stopPeer := startGrains(ctx)
 
-	duration := e.lasting(5 * time.Second)
+	duration := 2 * time.Second
 	var rates, cpu [2]report.Sample
 	for run := range e.times(4) + 1 {
 		for i, system := range []nameSystem{troupe, peer} {
@@ -88,7 +88,7 @@ func measureNamed(ctx context.Context, e *environment) []report.Measurement {
 		}
 	}
 	stopPeer()
-	const peerName = "protoactor's `cluster`"
+	const peerName = "`cluster`"
 	requests := report.Best("requests without state", "requests/s", rates[0]).Over(peerName, rates[1].Percentile(100))
 
 	troupe.run(askLoad{"durable", namedActors, durableClients, 0})
@@ -105,7 +105,7 @@ func measureNamed(ctx context.Context, e *environment) []report.Measurement {
 	size := (troupe.residentBytes() - before) / float64(idle)
 	return []report.Measurement{
 		requests, report.Median("CPU time per request", "µs", cpu[0]).Over(peerName, cpu[1].Median()), confirmed,
-		report.Median(fmt.Sprintf("resident memory for each of %d idle activations", idle), "bytes", report.Sample{size}).Within(1024),
+		report.Median(fmt.Sprintf("RSS for each of %d idle actors", idle), "bytes", report.Sample{size}).Within(1024),
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,37 +130,31 @@ func (c *contest) all(s step) (results []stepResult) {
 	return results
 }
 
-// alternate returns the contenders of each round. Each round begins with another one. Swarm takes part in fewer rounds,
-// because they are long.
-func (c *contest) alternate(rounds, swarmRounds int) (order [][]*contender) {
-	if c.rounds > 0 {
-		rounds = c.rounds
-	}
-	for round := range rounds {
+// alternate returns the contenders of each round. Each round begins with another one.
+func (c *contest) alternate(rounds int) (order [][]*contender) {
+	for round := range cmp.Or(c.rounds, rounds) {
 		first := round % len(c.contenders)
-		order = append(order, slices.DeleteFunc(slices.Concat(c.contenders[first:], c.contenders[:first]), func(one *contender) bool {
-			return one.name == swarmName && round >= swarmRounds
-		}))
+		order = append(order, slices.Concat(c.contenders[first:], c.contenders[:first]))
 	}
 	return order
 }
 
 func (c *contest) crash(ctx context.Context) []report.Measurement {
-	const row = "`kill -9` of an instance until its replacement answers"
+	const row = "`kill -9` until the replacement answers"
 	c.all(step{Action: submitStep})
-	for _, round := range c.alternate(3, 1) {
+	for _, round := range c.alternate(3) {
 		check(pause(ctx, stableAfter))
 		for _, one := range round {
 			one.measure(row, step{Action: crashStep})
 		}
 	}
 	c.all(step{Action: removeStep})
-	return c.times(row, 72)
+	return c.times(row, 10)
 }
 
 func (c *contest) submit() []report.Measurement {
 	const row = "submit until the service answers"
-	for _, one := range slices.Concat(c.alternate(9, 3)...) {
+	for _, one := range slices.Concat(c.alternate(9)...) {
 		one.measure(row, step{Action: submitStep})
 		one.do(step{Action: removeStep})
 	}
@@ -169,7 +164,7 @@ func (c *contest) submit() []report.Measurement {
 func (c *contest) scale() []report.Measurement {
 	n := c.peers.instances
 	up, down := fmt.Sprintf("scale from 1 to %d", n), fmt.Sprintf("scale from %d to 0", n)
-	for _, one := range slices.Concat(c.alternate(3, 1)...) {
+	for _, one := range slices.Concat(c.alternate(3)...) {
 		one.do(step{Action: changeStep, Service: service{Instances: 1}})
 		one.measure(up, step{Action: changeStep, Service: service{Instances: n}})
 		one.measure(down, step{Action: changeStep})
@@ -184,7 +179,7 @@ func (c *contest) update() []report.Measurement {
 	initial := updated
 	updated.Version++
 	// Only one contender has the service at a time, because the health checks of Swarm would slow down the others.
-	for _, one := range slices.Concat(c.alternate(3, 1)...) {
+	for _, one := range slices.Concat(c.alternate(3)...) {
 		one.do(step{Action: changeStep, Service: initial})
 		one.measure(row, step{Action: changeStep, Service: updated})
 		one.do(step{Action: removeStep})
@@ -194,8 +189,8 @@ func (c *contest) update() []report.Measurement {
 
 func (c *contest) shortTasks() []report.Measurement {
 	n := 4 * c.peers.instances
-	row := fmt.Sprintf("%d short tasks from an image", n)
-	for _, one := range slices.Concat(c.alternate(3, 1)...) {
+	row := fmt.Sprintf("%d short tasks", n)
+	for _, one := range slices.Concat(c.alternate(3)...) {
 		one.measure(row, step{Action: tasksStep, Tasks: n})
 	}
 	return c.times(row, 14)
@@ -207,7 +202,7 @@ func (c *contest) empty(ctx context.Context) []report.Measurement {
 	var memory []report.Measurement
 	for _, r := range c.all(step{Action: idleStep}) {
 		memory = append(memory, report.Measurement{
-			Name: "memory of all daemons without instances, PSS", Unit: "MB", Value: r.Memory.total(), Note: r.Memory.String(),
+			Name: "PSS without instances", Unit: "MB", Value: r.Memory.total(), Note: r.Memory.String(),
 		})
 	}
 	return c.ratios(memory, 2)
@@ -224,10 +219,10 @@ func (c *contest) idle(ctx context.Context) []report.Measurement {
 	var memory, cpu []report.Measurement
 	for _, r := range results {
 		memory = append(memory, report.Measurement{
-			Name: fmt.Sprintf("memory of all daemons and shims with %d instances, PSS", n), Unit: "MB", Value: r.Memory.total(), Note: r.Memory.String(),
+			Name: fmt.Sprintf("PSS with %d instances", n), Unit: "MB", Value: r.Memory.total(), Note: r.Memory.String(),
 		})
 		cpu = append(cpu, report.Measurement{
-			Name: fmt.Sprintf("idle CPU time in %.0f s with %d instances", window.Seconds(), n), Unit: "ms", Value: r.CPU.total(), Note: r.CPU.String(),
+			Name: fmt.Sprintf("their idle CPU time in %.0f s", window.Seconds()), Unit: "ms", Value: r.CPU.total(), Note: r.CPU.String(),
 		})
 	}
 	return append(c.ratios(memory, 3), c.ratios(cpu, 4)...)
@@ -252,16 +247,16 @@ func (c *contest) times(row string, goal float64) []report.Measurement {
 	return c.ratios(measured, goal)
 }
 
-// ratios takes a measurement of each contender. It returns the first one, and a line with its lead over each other one.
+// ratios takes a measurement of each contender. It returns the first one with its lead over Swarm, which has the goal, and the
+// others without a goal.
 func (c *contest) ratios(measured []report.Measurement, goal float64) []report.Measurement {
-	lines := []report.Measurement{measured[0]}
-	for i, other := range measured[1:] {
-		name := c.contenders[i+1].name
-		line := report.Measurement{Name: "lead over " + name, Unit: "×", Rate: true, Value: other.Value / measured[0].Value}
-		if line.Note = fmt.Sprintf("%s; %s", other.Amount(), other.Note); name == swarmName {
-			line.Goal = goal
+	for i, other := range c.contenders[1:] {
+		m := &measured[i+1]
+		if m.Name = "the same with " + other.name; other.name == swarmName {
+			measured[0].Baseline, measured[0].BaselineValue, measured[0].GoalLead = swarmName, m.Value, goal
+		} else {
+			*m = m.Over(troupeName, measured[0].Value)
 		}
-		lines = append(lines, line)
 	}
-	return lines
+	return measured
 }

@@ -18,14 +18,15 @@ func TestDefaultsAreAdaptedToTheMachineAndTheVersion(t *testing.T) {
 func TestContendersTakeTurns(t *testing.T) {
 	c := &contest{environment: &environment{}, contenders: []*contender{{name: troupeName}, {name: formerName}, {name: swarmName}}}
 	var got [][]string
-	for _, round := range c.alternate(3, 2) {
+	for _, round := range c.alternate(3) {
 		var names []string
 		for _, one := range round {
 			names = append(names, one.name)
 		}
 		got = append(got, names)
 	}
-	if want := [][]string{{troupeName, formerName, swarmName}, {formerName, swarmName, troupeName}, {troupeName, formerName}}; !reflect.DeepEqual(got, want) {
+	want := [][]string{{troupeName, formerName, swarmName}, {formerName, swarmName, troupeName}, {swarmName, troupeName, formerName}}
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

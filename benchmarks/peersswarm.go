@@ -37,7 +37,7 @@ func startSwarm(ctx context.Context, settings machineSettings) manager {
 		check(evict(path))
 	}
 	socket, config := filepath.Join(settings.Dir, "socket"), filepath.Join(settings.Dir, "daemon.json")
-	check(os.WriteFile(config, []byte("{}"), 0o600))
+	check(os.WriteFile(config, []byte(`{"userland-proxy": false}`), 0o600)) // Otherwise, each port has a process.
 	s := &swarm{client: &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}}}}
@@ -66,11 +66,13 @@ func (s *swarm) request(ctx context.Context, method, path, body string, into any
 	return json.Unmarshal(response.Bytes(), into)
 }
 
-// change publishes ports in host mode, as Troupe does. This also works on kernels without IPVS.
+// change publishes ports in host mode, as Troupe does. This also works on kernels without IPVS. Like Troupe, Swarm then
+// replaces an instance without a delay, and since Docker 25 repeats the check of a starting one after 10 ms.
 func (s *swarm) change(ctx context.Context, web service) {
 	health := "null"
 	if web.Checked {
-		health = fmt.Sprintf(`{"Test": ["CMD", "/bin/busybox", "wget", "-q", "-O", "-", "http://127.0.0.1/"], "Interval": %d}`, time.Second)
+		health = fmt.Sprintf(`{"Test": ["CMD", "/bin/busybox", "wget", "-q", "-O", "-", "http://127.0.0.1/"],
+			"Interval": %d, "StartPeriod": %d, "StartInterval": %d}`, time.Second, time.Minute, 10*time.Millisecond)
 	}
 	path := "/services/create"
 	if s.exists {
@@ -81,7 +83,8 @@ func (s *swarm) change(ctx context.Context, web service) {
 	s.exists = true
 	check(s.request(ctx, http.MethodPost, path, fmt.Sprintf(`{
 		"Name": "web", "Mode": {"Replicated": {"Replicas": %d}}, "UpdateConfig": {"Parallelism": %d, "Order": "start-first"},
-		"TaskTemplate": {"ContainerSpec": {"Image": %q, "Command": ["/bin/sh", "-c", %q], "Env": ["VERSION=%d"], "Healthcheck": %s}},
+		"TaskTemplate": {"RestartPolicy": {"Delay": 0},
+			"ContainerSpec": {"Image": %q, "Command": ["/bin/sh", "-c", %q], "Env": ["VERSION=%d"], "Healthcheck": %s}},
 		"EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": %d, "PublishMode": "host"}]}}`,
 		web.Instances, web.surge(), s.image, serverScript, web.Version, health, web.Port), nil))
 }

@@ -20,7 +20,7 @@ import (
 // pullRounds is the number of counted rounds.
 const pullRounds = 5
 
-// measurePull compares the first start of a large image with tools that only download and unpack its layers.
+// measurePull compares the first start of a large image with tools that only download, unpack and sync its layers.
 func measurePull(ctx context.Context, e *environment) []report.Measurement {
 	if os.Geteuid() != 0 {
 		check(errors.New("unpacking images requires root"))
@@ -30,22 +30,21 @@ func measurePull(ctx context.Context, e *environment) []report.Measurement {
 	}
 	image := e.serveLargeImage(ctx)
 	defer image.server.Close()
-	var started, startedCPU, unpacked, unpackedCPU, synced []time.Duration
+	var started, startedCPU, unpacked, unpackedCPU []time.Duration
 	for range pullRounds + 1 {
 		took, cpu := e.startFromRegistry(ctx, image)
 		started, startedCPU = append(started, took), append(startedCPU, cpu)
-		took, cpu, withSync := e.unpackWithTools(ctx, image)
-		unpacked, unpackedCPU, synced = append(unpacked, took), append(unpackedCPU, cpu), append(synced, withSync)
+		took, cpu = e.unpackWithTools(ctx, image)
+		unpacked, unpackedCPU = append(unpacked, took), append(unpackedCPU, cpu)
 	}
 	counted := func(times []time.Duration) report.Sample { return report.Milliseconds(times[1:]) }
-	const tools = "curl, igzip and tar"
+	const tools = "the tools"
 	name := fmt.Sprintf("first pull of %d MB until the service responds", e.imageSize)
 	first := report.Median(name, "ms", counted(started)).Over(tools, counted(unpacked).Median())
 	first.GoalRatio = 1.2
 	first.Note += fmt.Sprintf("; %d files, %d MB compressed", image.files, image.compressed>>20)
 	return []report.Measurement{
 		first,
-		report.Median("the same, if the tools also sync the files", "ms", counted(started)).Over(tools, counted(synced).Median()),
 		report.Median("CPU time of the agent", "ms", counted(startedCPU)).Over(tools, counted(unpackedCPU).Median()),
 	}
 }
@@ -75,8 +74,8 @@ func (e *environment) startFromRegistry(ctx context.Context, image *largeImage) 
 	return took, cpuTime(agent.pid()) - before
 }
 
-// unpackWithTools downloads and unpacks all layers at the same time, without verifying their digests.
-func (e *environment) unpackWithTools(ctx context.Context, image *largeImage) (took, cpu, withSync time.Duration) {
+// unpackWithTools downloads and unpacks all layers at the same time, and syncs the files. It doesn't verify digests.
+func (e *environment) unpackWithTools(ctx context.Context, image *largeImage) (took, cpu time.Duration) {
 	var commands []*exec.Cmd
 	for _, url := range image.layers {
 		command := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-c", `curl --silent --show-error --fail --noproxy '*' "$0" | igzip -d -c | tar -x -b 256`, url)
@@ -91,10 +90,10 @@ func (e *environment) unpackWithTools(ctx context.Context, image *largeImage) (t
 			all.Go(command.Run)
 		}
 		check(all.Wait())
+		syscall.Sync()
 	})
-	withSync = took + timed(syscall.Sync)
 	for _, command := range commands {
 		cpu += command.ProcessState.UserTime() + command.ProcessState.SystemTime()
 	}
-	return took, cpu, withSync
+	return took, cpu
 }

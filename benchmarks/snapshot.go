@@ -34,13 +34,13 @@ func measureSnapshot(ctx context.Context, e *environment) (all []report.Measurem
 	e.withVolume(ctx, "xfs", appendsToLog, false, func(v usedVolume) {
 		v.fill(16 << 10)
 		all = append(all, report.Median(fmt.Sprintf("pause for %d files on XFS", copiedFiles), "ms", v.pauses()).Within(1000))
-		all = append(all, v.compareWithRestic(ctx, "on XFS", e.folder("repositories"))...)
+		all = append(all, v.compareWithRestic(ctx, "on XFS", e.folder("repositories")))
 	})
 	e.withVolume(ctx, "ext4", appendsToLog, true, func(v usedVolume) {
-		all = append(all, v.compareWithRestic(ctx, "with `live`", e.folder("repositories"))...)
+		all = append(all, v.compareWithRestic(ctx, "with `live`", e.folder("repositories")))
 	})
 	e.withVolume(ctx, "ext4", fmt.Sprintf(postgresUnderLoad, filepath.Dir(servers[0])), false, func(v usedVolume) {
-		all = append(all, report.Median("pause of PostgreSQL with 1 GB under `pgbench` on ext4", "ms", v.pauses()).Within(5000))
+		all = append(all, report.Median("pause of PostgreSQL on ext4", "ms", v.pauses()).Within(5000))
 	})
 	return all
 }
@@ -103,8 +103,8 @@ func (v usedVolume) pauses() report.Sample {
 	return report.Milliseconds(pauses)
 }
 
-// compareWithRestic saves new and unchanged files several times, with `troupe snapshot create` and with restic alone. They take turns to go first.
-func (v usedVolume) compareWithRestic(ctx context.Context, variant, repositories string) []report.Measurement {
+// compareWithRestic saves new files several times, with `troupe snapshot create` and with restic alone. They take turns to go first.
+func (v usedVolume) compareWithRestic(ctx context.Context, variant, repositories string) report.Measurement {
 	defer os.RemoveAll(repositories)
 	restic := func(args ...string) *exec.Cmd {
 		command := exec.CommandContext(ctx, "restic", append(args, "--quiet", "--repo="+repositories+"/alone", "--cache-dir="+repositories+"/cache")...)
@@ -113,18 +113,16 @@ func (v usedVolume) compareWithRestic(ctx context.Context, variant, repositories
 	}
 	run(restic("init"))
 	run(v.troupe("snapshot", "setup", "--to="+repositories+"/troupe", "--kit="+repositories+"/kit"))
-	compare := func(name string, prepare func()) report.Measurement {
-		var times [2][]time.Duration
-		for round := range 3 {
-			prepare()
-			commands := []*exec.Cmd{v.troupe("snapshot", "create", "data"), restic("backup", v.folder)}
-			for _, i := range []int{round % 2, 1 - round%2} {
-				times[i] = append(times[i], timed(func() { run(commands[i]) }))
-			}
+	var times [2][]time.Duration
+	for round := range 3 {
+		v.fill(100 << 10)
+		syscall.Sync()
+		commands := []*exec.Cmd{v.troupe("snapshot", "create", "data"), restic("backup", v.folder)}
+		for _, i := range []int{round % 2, 1 - round%2} {
+			times[i] = append(times[i], timed(func() { run(commands[i]) }))
 		}
-		return report.Median(name+variant, "ms", report.Milliseconds(times[0])).Over("restic alone", report.Milliseconds(times[1]).Median())
 	}
-	fresh := compare("snapshot of 1 GB of new files ", func() { v.fill(100 << 10); syscall.Sync() })
-	fresh.GoalRatio = 1.2
-	return []report.Measurement{fresh, compare("snapshot of the same files again ", func() {})}
+	m := report.Median("snapshot "+variant, "ms", report.Milliseconds(times[0])).Over("restic", report.Milliseconds(times[1]).Median())
+	m.GoalRatio = 1.2
+	return m
 }

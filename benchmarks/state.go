@@ -15,8 +15,11 @@ import (
 	"github.com/troupe-project/troupe/cmd/loadgen"
 )
 
-// reading is longer than the period of master/event_queue_longest_wait_ms, which is 20 seconds.
-const reading = 21 * time.Second
+const (
+	reading = 6 * time.Second
+	// longestWaitPeriod is longer than the time for which master/event_queue_longest_wait_ms remembers a wait.
+	longestWaitPeriod = 21 * time.Second
+)
 
 // stateReaders read the complete state of a master continuously, in their own process.
 type stateReaders struct {
@@ -33,6 +36,8 @@ func measureState(ctx context.Context, e *environment) []report.Measurement {
 	measured := []report.Measurement{
 		{Name: fmt.Sprintf("master with %d agents, %d running and %[2]d completed tasks, RSS", e.agents, each*e.agents), Unit: "MB", Value: rss(c.master.pid())},
 	}
+	check(pause(ctx, e.lasting(longestWaitPeriod))) // The registrations don't count.
+	var health, wait float64
 	for _, format := range []struct {
 		name, accept string
 		goal         float64 // for one reader, in milliseconds
@@ -44,33 +49,32 @@ func measureState(ctx context.Context, e *environment) []report.Measurement {
 			Name: format.name + ", first response", Unit: "ms", Value: float64(first.Milliseconds()), Note: fmt.Sprintf("%d MB", size/mb),
 		})
 		for _, r.Count = range []int{1, 20} {
-			measured = append(measured, r.measure(ctx, c.master, format.name, format.goal)...)
+			response, probes := r.measure(ctx, format.name, format.goal)
+			measured, health = append(measured, response), max(health, probes.Percentile(99))
+			wait = max(wait, must(c.master.gauge("master/event_queue_longest_wait_ms")))
 		}
 	}
-	return measured
+	return append(measured,
+		report.Measurement{Name: "`/health` meanwhile, worst 99th percentile", Unit: "ms", Value: health}.Within(30),
+		report.Measurement{Name: "longest wait in the master's mailbox", Unit: "ms", Value: wait}.Within(10))
 }
 
-// measure also queries /health and the longest wait in the master's mailbox while the state is read.
-func (r stateReaders) measure(ctx context.Context, master *daemon, name string, goal float64) []report.Measurement {
+// measure also queries /health while the state is read.
+func (r stateReaders) measure(ctx context.Context, name string, goal float64) (response report.Measurement, health report.Sample) {
 	readers := playReaders.start(ctx, r)
 	if r.Count > runtime.GOMAXPROCS(0) {
 		readers.giveWay()
 	}
-	health := probe(ctx, "http://"+r.Address+"/health", r.During)
+	health = probe(ctx, "http://"+r.Address+"/health", r.During)
 	var times report.Sample
 	check(readers.hear(&times))
 	check(readers.stop())
-	response := report.Median(name+", 1 reader", "ms", times).Within(goal)
+	response = report.Median(name, "ms", times).Within(goal)
 	if r.Count > 1 {
-		name = fmt.Sprintf("%s, %d readers", name, r.Count)
-		response = report.Measurement{Name: name + ", slowest response", Unit: "ms", Value: times.Percentile(100)}.Within(3000)
+		response = report.Measurement{Name: fmt.Sprintf("slowest of %d readers", r.Count), Unit: "ms", Value: times.Percentile(100)}.Within(3000)
 	}
 	response.Operations = int64(len(times))
-	return []report.Measurement{
-		response,
-		report.Measurement{Name: "`/health` at the same time, 99th percentile", Unit: "ms", Value: health.Percentile(99)}.Within(30),
-		report.Measurement{Name: "longest wait in the master's mailbox", Unit: "ms", Value: must(master.gauge("master/event_queue_longest_wait_ms"))}.Within(10),
-	}
+	return response, health
 }
 
 // uncompressed returns a client that doesn't request compression, which would be most of the work.

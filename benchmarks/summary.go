@@ -10,15 +10,15 @@ import (
 const (
 	resultsPage = "benchmarks/README.md"
 	readmePage  = "README.md"
-	summaryHead = "| measured | Troupe | peer |\n|---|---|---|\n"
+	summaryHead = "| measured | Troupe | lead over Swarm |\n|---|---|---|\n"
 )
 
 // headlines are the figures in the README. Each repeats the row of resultsPage with this name.
 var headlines = []struct{ label, row string }{
 	{"a new service from an unpacked image, until it answers", "submit until the service answers"},
 	{"a rolling update of 20 instances", "rolling update of 20, 5 at a time"},
-	{"200 short tasks", "200 short tasks from an image"},
-	{"memory of idle daemons", "memory of all daemons without instances, PSS"},
+	{"200 short tasks", "200 short tasks"},
+	{"memory of idle daemons", "PSS without instances"},
 }
 
 // writeSummary updates the figures in the README.
@@ -47,19 +47,12 @@ func summarize(repository string) (string, error) {
 	_, after, _ := strings.Cut(rest, "\n\n")
 	table := summaryHead
 	for _, headline := range headlines {
-		_, row, found := strings.Cut(string(results), "\n| "+headline.row+" | ")
-		if !found {
-			return "", fmt.Errorf("%s has no row %q", resultsPage, headline.row)
+		pattern := `(?m)^\| ` + regexp.QuoteMeta(headline.row) + ` \| ([^|]+), (\S+) lead over ` + swarmName + ` \|`
+		row := regexp.MustCompile(pattern).FindSubmatch(results)
+		if row == nil {
+			return "", fmt.Errorf("%s has no row %q with a lead over %s", resultsPage, headline.row, swarmName)
 		}
-		result, _, _ := strings.Cut(row, " | ")
-		peer := leadRow.FindStringSubmatch(row)
-		if peer == nil {
-			return "", fmt.Errorf("%s has no peer after the row %q", resultsPage, headline.row)
-		}
-		table += fmt.Sprintf("| %s | %s | %s: %s |\n", headline.label, result, peer[1], peer[2])
+		table += fmt.Sprintf("| %s | %s | %s |\n", headline.label, row[1], row[2])
 	}
 	return before + table + "\n" + after, nil
 }
-
-// leadRow matches the name and the result of the peer that follows a row.
-var leadRow = regexp.MustCompile(`^.*\n(?:\| lead over ` + formerName + `.*\n)?\| lead over (\w+) \| \S+ \| ([^;|]*[^;| ])`)

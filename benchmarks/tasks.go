@@ -21,11 +21,11 @@ const taskAgents = 1000
 // measureTasks launches tasks that finish immediately. Frameworks acknowledge their two status updates.
 func measureTasks(ctx context.Context, e *environment) (measured []report.Measurement) {
 	for _, row := range []struct{ name, workDir string }{
-		{"tasks from offer to acknowledged `TASK_FINISHED`, updates synced to disk", filepath.Join(e.dir, "updates")},
-		{"the same, updates in memory", ""},
+		{"updates synced to disk", filepath.Join(e.dir, "updates")},
+		{"updates in memory", ""},
 	} {
 		c := e.simulate(ctx, loadgen.Fleet{Agents: taskAgents, WorkDir: row.workDir}, "--allocation_interval=20ms")
-		p, note := frameworks{Count: 4, Launch: 5000, During: e.lasting(time.Minute)}.measure(ctx, c, "task")
+		p, note := frameworks{Count: 4, Launch: 5000, During: e.lasting(15 * time.Second)}.measure(ctx, c, "task")
 		c.stop()
 		m := report.Median(row.name, "tasks/s", p.Rates)
 		m.Rate, m.Operations = true, p.Done

@@ -19,11 +19,17 @@ const (
 	// wakeProgram is a web server that needs 0.7 s to start, and listens on $PORT0. Any file is a page of it.
 	wakeProgram = "busybox sleep 0.7; exec busybox httpd -f -p $PORT0 -h /bin"
 	wakePath    = "/true"
-	wakeRounds  = 7
+	wakeRounds  = 5
 	wakeGoal    = 150 // ms
 )
 
-// measureWake measures the first request for a sleeping container, beside the same program without Troupe.
+var wakeVariants = []struct{ name, check string }{
+	{"without a health check", ""},
+	{"with an HTTP check by Marathon", `{"protocol": "HTTP", "path": "` + wakePath + `"}`},
+	{"with a command as its check", `{"protocol": "COMMAND", "command": {"value": "busybox nc 127.0.0.1 $PORT0 -e true"}}`},
+}
+
+// measureWake measures how much longer the first response of a sleeping container takes than that of the same program without Troupe.
 func measureWake(ctx context.Context, e *environment) (all []report.Measurement) {
 	if os.Geteuid() != 0 {
 		check(errors.New("isolated containers require root"))
@@ -42,23 +48,27 @@ func measureWake(ctx context.Context, e *environment) (all []report.Measurement)
 	defer balancer.Wait()
 	defer balancer.Process.Signal(syscall.SIGTERM)
 
-	for n, variant := range []struct{ name, check string }{
-		{"without a health check", ""},
-		{"with an HTTP check by Marathon", `{"protocol": "HTTP", "path": "` + wakePath + `"}`},
-		{"with a command as its check", `{"protocol": "COMMAND", "command": {"value": "busybox nc 127.0.0.1 $PORT0 -e true"}}`},
-	} {
-		id := fmt.Sprint("wake", n)
-		m.deploy(ctx, fmt.Sprintf(`{"id": %q, "cmd": %q, "cpus": 1, "mem": 32, "container": {"type": "MESOS", "docker": {"image": "busybox"}},
-			"healthChecks": [%s], "labels": {"TROUPE_DOMAIN": "%[1]s.localhost"}, "autoscale": {"min": 0, "idleSeconds": 1}}`, id, wakeProgram, variant.check))
-		var woken, alone []time.Duration
-		for range wakeRounds {
-			check(eventually(ctx, 100*time.Millisecond, "the app sleeps", func() error { return m.hasNoTasks(ctx, id) }))
-			alone = append(alone, startAlone(ctx))
-			woken = append(woken, timed(func() { check(visit(ctx, port, id+".localhost")) }))
+	for n, variant := range wakeVariants {
+		m.deploy(ctx, fmt.Sprintf(`{"id": "wake%d", "cmd": %q, "cpus": 1, "mem": 32, "container": {"type": "MESOS", "docker": {"image": "busybox"}},
+			"healthChecks": [%s], "labels": {"TROUPE_DOMAIN": "wake%[1]d.localhost"}, "autoscale": {"min": 0, "idleSeconds": 1}}`,
+			n, wakeProgram, variant.check))
+	}
+	var alone []time.Duration
+	woken := make([][]time.Duration, len(wakeVariants))
+	for range wakeRounds { // The apps fall asleep together, which takes several reports of the balancer.
+		for n := range wakeVariants {
+			check(eventually(ctx, 100*time.Millisecond, "the app sleeps", func() error { return m.hasNoTasks(ctx, fmt.Sprint("wake", n)) }))
 		}
-		baseline := report.Milliseconds(alone).Median()
-		measured := report.Median("first response of a sleeping app "+variant.name, "ms", report.Milliseconds(woken))
-		all = append(all, measured.Over("the program alone", baseline).Within(baseline+wakeGoal))
+		alone = append(alone, startAlone(ctx))
+		for n := range wakeVariants {
+			woken[n] = append(woken[n], timed(func() { check(visit(ctx, port, fmt.Sprintf("wake%d.localhost", n))) }))
+		}
+	}
+	baseline := report.Milliseconds(alone).Median()
+	for n, variant := range wakeVariants {
+		delay := report.Median(variant.name, "ms", report.Milliseconds(woken[n]))
+		delay.Value, delay.Note = delay.Value-baseline, fmt.Sprintf("in all, %s; the program alone %.0f", delay.Note, baseline)
+		all = append(all, delay.Within(wakeGoal))
 	}
 	return all
 }

@@ -41,6 +41,7 @@ func TestIndexListsAllPages(t *testing.T) {
 
 // budgets has the maximum number of words in each part of the manual, as wc counts them.
 var budgets = map[string]int{
+	"benchmarks/":      5_000,
 	"docs/README.md":   400,
 	"docs/frameworks/": 11_300,
 	"docs/guide/":      9_800,
@@ -52,7 +53,9 @@ var budgets = map[string]int{
 // The manual would otherwise grow with every feature.
 func TestManualIsWithinItsBudgets(t *testing.T) {
 	pages := manualPages(t)
-	pages["docs/README.md"] = read(t, "docs/README.md")
+	for _, path := range []string{"docs/README.md", "benchmarks/README.md"} {
+		pages[path] = read(t, path)
+	}
 	for part, budget := range budgets {
 		words := 0
 		for path, text := range pages {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -31,6 +32,8 @@ type Measurement struct {
 	// Goal is a limit for Value, and GoalRatio for its ratio to BaselineValue. Zero means no goal.
 	Goal      float64 `json:"goal,omitempty"`
 	GoalRatio float64 `json:"goal_ratio,omitempty"`
+	// GoalLead is the least factor by which Value must be lower than BaselineValue.
+	GoalLead float64 `json:"goal_lead,omitempty"`
 	// GoalZero is for a number of events that must not occur.
 	GoalZero bool `json:"goal_zero,omitempty"`
 	// Operations is the amount of work that was done, if the measurement lasted for a fixed time.
@@ -75,32 +78,43 @@ func amount(value float64, unit string) string {
 	return number(value) + " " + unit
 }
 
-// cells returns the columns of a table.
-func (m Measurement) cells() []string {
-	cells := []string{m.Name, m.Amount(), m.Note, "", "", ""}
-	ratio := m.Value / m.BaselineValue
-	if m.Baseline != "" {
-		cells[3] = fmt.Sprintf("%s× %s (%s %s)", number(ratio), m.Baseline, number(m.BaselineValue), m.Unit)
-	}
-	met := false
-	switch {
+// goal returns the goal as text, which is empty if there is none, and whether it is met.
+func (m Measurement) goal() (text string, met bool) {
+	switch ratio := m.Value / m.BaselineValue; {
 	case m.GoalZero:
-		cells[4], met = "0", m.Value == 0
-	case m.Goal == 0 && m.GoalRatio == 0:
-		return cells
+		return "0", m.Value == 0
+	case m.GoalLead > 0:
+		return "≥" + number(m.GoalLead) + "× lead", 1/ratio >= m.GoalLead
 	case m.GoalRatio > 0 && m.Rate:
-		cells[4], met = "≥ "+number(m.GoalRatio)+"×", ratio >= m.GoalRatio
+		return "≥" + number(m.GoalRatio) + "×", ratio >= m.GoalRatio
 	case m.GoalRatio > 0:
-		cells[4], met = "≤ "+number(m.GoalRatio)+"×", ratio <= m.GoalRatio
+		return "≤" + number(m.GoalRatio) + "×", ratio <= m.GoalRatio
+	case m.Goal == 0:
+		return "", false
 	case m.Rate:
-		cells[4], met = "≥ "+amount(m.Goal, m.Unit), m.Value >= m.Goal
-	default:
-		cells[4], met = "≤ "+amount(m.Goal, m.Unit), m.Value <= m.Goal
+		return "≥" + number(m.Goal), m.Value >= m.Goal
 	}
-	if cells[5] = "met"; !met {
-		cells[5] = "MISSED"
+	return "≤" + number(m.Goal), m.Value <= m.Goal
+}
+
+// verdict returns the goal, with a mark if it is missed.
+func (m Measurement) verdict() string {
+	goal, met := m.goal()
+	if goal != "" && !met {
+		return goal + " MISSED"
 	}
-	return cells
+	return goal
+}
+
+// comparison relates the value to the baseline.
+func (m Measurement) comparison() string {
+	switch {
+	case m.Baseline == "":
+		return ""
+	case m.GoalLead > 0:
+		return fmt.Sprintf("%s× lead over %s", number(m.BaselineValue/m.Value), m.Baseline)
+	}
+	return fmt.Sprintf("%s× %s", number(m.Value/m.BaselineValue), m.Baseline)
 }
 
 // number formats a value with three significant digits and all digits before the decimal point.
@@ -149,42 +163,35 @@ func (s Sample) Percentile(p float64) float64 {
 type Run struct {
 	Benchmark    string        `json:"benchmark"`
 	Conditions   string        `json:"conditions"`
+	Seconds      float64       `json:"seconds"`
 	Measurements []Measurement `json:"measurements"`
 }
 
-// ReadConditions describes the machine, its load and the measured commit.
+// ReadConditions describes the machine and the measured commit.
 func ReadConditions() string {
-	cpu, load, kernel, commit := "unknown CPU", "unknown", "unknown", "unknown"
+	cpu, commit := "unknown CPU", "unknown"
 	if proc, err := procfs.NewDefaultFS(); err == nil {
 		if info, err := proc.CPUInfo(); err == nil && len(info) > 0 {
 			cpu = info[0].ModelName
 		}
-		if average, err := proc.LoadAvg(); err == nil {
-			load = fmt.Sprintf("%.2f", average.Load1)
-		}
-	}
-	if release, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
-		kernel = strings.TrimSpace(string(release))
 	}
 	if described, err := exec.Command("git", "describe", "--always", "--dirty=+").Output(); err == nil {
 		commit = strings.TrimSpace(string(described))
 	}
-	return fmt.Sprintf("%s, %d cores, Linux %s, %s, commit %s, %s, load before %s",
-		cpu, runtime.NumCPU(), kernel, runtime.Version(), commit, time.Now().UTC().Format("2006-01-02 15:04 UTC"), load)
+	return fmt.Sprintf("%s, %d cores, commit %s", cpu, runtime.NumCPU(), commit)
 }
 
-func (r Run) rows() [][]string {
-	rows := [][]string{{"measured", "", "", "baseline", "goal", ""}}
-	for _, m := range r.Measurements {
-		rows = append(rows, m.cells())
-	}
-	return rows
-}
-
-// Print writes a table for a terminal.
+// Print writes all measurements as a table for a terminal.
 func (r Run) Print(out io.Writer) {
-	fmt.Fprintf(out, "%s: %s\n\n", r.Benchmark, r.Conditions)
-	rows := r.rows()
+	fmt.Fprintf(out, "%s, in %.0f s: %s\n\n", r.Benchmark, r.Seconds, r.Conditions)
+	rows := [][]string{{"measured", "result", "", "baseline", "goal"}}
+	for _, m := range r.Measurements {
+		baseline := m.comparison()
+		if baseline != "" {
+			baseline += " (" + amount(m.BaselineValue, m.Unit) + ")"
+		}
+		rows = append(rows, []string{m.Name, m.Amount(), m.Note, baseline, m.verdict()})
+	}
 	widths := make([]int, len(rows[0]))
 	for _, row := range rows {
 		for i, cell := range row {
@@ -201,28 +208,45 @@ func (r Run) Print(out io.Writer) {
 	fmt.Fprintln(out)
 }
 
-// Write replaces the section of a benchmark in a Markdown file. The section ends at the next heading.
+// tablePattern matches the results in a section of a Markdown file. The first heading of the table has the conditions.
+var tablePattern = regexp.MustCompile(`(?m)^\| .* \| result \| goal \|\n(?:\|.*\n)+`)
+
+// Write stores the measurements that have a goal in a Markdown file. It replaces the table in the section of the benchmark, or
+// adds one at its end.
 func Write(path string, run Run) error {
 	document, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	heading := "### " + run.Benchmark + "\n"
-	before, after, found := strings.Cut(string(document), heading)
+	before, section, found := strings.Cut(string(document), heading)
 	if !found {
 		return fmt.Errorf("%s has no line %q", path, strings.TrimSpace(heading))
 	}
-	if next := strings.Index(after, "\n#"); next >= 0 {
-		after = after[next:]
+	var after string
+	if next := strings.Index(section, "\n#"); next >= 0 {
+		section, after = section[:next], section[next:]
+	}
+	if tablePattern.MatchString(section) {
+		section = tablePattern.ReplaceAllLiteralString(section, run.table())
 	} else {
-		after = ""
+		section += "\n" + run.table()
 	}
-	var section strings.Builder
-	for i, row := range run.rows() {
-		fmt.Fprintf(&section, "| %s |\n", strings.Join(row, " | "))
-		if i == 0 {
-			section.WriteString(strings.Repeat("|---", len(row)) + "|\n")
+	return os.WriteFile(path, []byte(before+heading+section+after), 0o644)
+}
+
+func (r Run) table() string {
+	var table strings.Builder
+	fmt.Fprintf(&table, "| %s | result | goal |\n|---|---|---|\n", r.Conditions)
+	for _, m := range r.Measurements {
+		if m.verdict() == "" {
+			continue
 		}
+		result := m.Amount()
+		if m.Baseline != "" {
+			result += ", " + m.comparison()
+		}
+		fmt.Fprintf(&table, "| %s | %s | %s |\n", m.Name, result, m.verdict())
 	}
-	return os.WriteFile(path, []byte(before+heading+"\n"+section.String()+"\n"+run.Conditions+"\n"+after), 0o644)
+	return table.String()
 }

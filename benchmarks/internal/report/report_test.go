@@ -1,6 +1,7 @@
 package report
 
 import (
+	"errors"
 	"math"
 	"os"
 	"path/filepath"
@@ -36,11 +37,12 @@ func TestSample(t *testing.T) {
 
 // example has a row for each kind of goal.
 var example = Run{
-	Benchmark: "example", Conditions: "a machine",
+	Benchmark: "example", Conditions: "a machine", Seconds: 12,
 	Measurements: []Measurement{
 		Median("fast", "ms", Sample{3, 1, 2}).Over("nothing", 0.5).Within(50),
 		{Name: "heavy", Unit: "MB", Value: 80, Goal: 40},
 		{Name: "isolated", Unit: "ms", Value: 90, Baseline: "plain", BaselineValue: 60, GoalRatio: 2},
+		{Name: "ahead", Unit: "ms", Value: 20, Baseline: "peer", BaselineValue: 160, GoalLead: 10},
 		{Name: "no goal", Unit: "s", Value: 1234.5},
 		Best("rate", "tasks/s", Sample{150, 200, 175}).Within(100),
 		Median("no result", "ms", nil).Within(5),
@@ -50,15 +52,16 @@ var example = Run{
 func TestPrint(t *testing.T) {
 	var out strings.Builder
 	example.Print(&out)
-	want := `example: a machine
+	want := `example, in 12 s: a machine
 
-measured                                           baseline                 goal
-fast       2.00 ms      median of 3: 1.00 to 3.00  4.00× nothing (0.50 ms)  ≤ 50.0 ms      met
-heavy      80.0 MB                                                          ≤ 40.0 MB      MISSED
-isolated   90.0 ms                                 1.50× plain (60.0 ms)    ≤ 2.00×        met
+measured   result                                  baseline                       goal
+fast       2.00 ms      median of 3: 1.00 to 3.00  4.00× nothing (0.50 ms)        ≤50.0
+heavy      80.0 MB                                                                ≤40.0 MISSED
+isolated   90.0 ms                                 1.50× plain (60.0 ms)          ≤2.00×
+ahead      20.0 ms                                 8.00× lead over peer (160 ms)  ≥10.0× lead MISSED
 no goal    1234 s
-rate       200 tasks/s  best of 3; median 175                               ≥ 100 tasks/s  met
-no result  none ms      median of 0: none to none                           ≤ 5.00 ms      MISSED
+rate       200 tasks/s  best of 3; median 175                                     ≥100
+no result  none ms      median of 0: none to none                                 ≤5.00 MISSED
 
 `
 	if out.String() != want {
@@ -66,25 +69,32 @@ no result  none ms      median of 0: none to none                           ≤ 
 	}
 }
 
-// New results replace the previous ones of the same benchmark. The rest of the document doesn't change.
+// New results replace the table of the same benchmark. The rest of the document doesn't change.
 func TestWrite(t *testing.T) {
+	const (
+		old   = "| old | result | goal |\n|---|---|---|\n| a | 1 s | ≤2.00 |\n"
+		other = "\n### other\n\n" + old
+		table = `| a machine | result | goal |
+|---|---|---|
+| fast | 2.00 ms, 4.00× nothing | ≤50.0 |
+| heavy | 80.0 MB | ≤40.0 MISSED |
+| isolated | 90.0 ms, 1.50× plain | ≤2.00× |
+| ahead | 20.0 ms, 8.00× lead over peer | ≥10.0× lead MISSED |
+| rate | 200 tasks/s | ≥100 |
+| no result | none ms | ≤5.00 MISSED |
+`
+	)
 	path := filepath.Join(t.TempDir(), "README.md")
-	if err := os.WriteFile(path, []byte("before\n\n### example\n\nold\n\n### other\n\nkept\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if err := Write(path, example); err != nil {
+	for before, want := range map[string]string{
+		"### example\n\nmethod\n" + other:                        "### example\n\nmethod\n\n" + table + other,
+		"### example\n\nmethod\n\n" + old + "\nreason\n" + other: "### example\n\nmethod\n\n" + table + "\nreason\n" + other,
+	} {
+		if err := errors.Join(os.WriteFile(path, []byte(before), 0o644), Write(path, example)); err != nil {
 			t.Fatal(err)
 		}
-	}
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	document := string(content)
-	if !strings.HasPrefix(document, "before\n\n### example\n\n| measured |") || !strings.HasSuffix(document, "|\n\na machine\n\n### other\n\nkept\n") ||
-		strings.Contains(document, "old") || strings.Count(document, "| heavy |") != 1 {
-		t.Errorf("document:\n%s", document)
+		if got, err := os.ReadFile(path); err != nil || string(got) != want {
+			t.Errorf("got\n%s\nwant\n%s\n%v", got, want, err)
+		}
 	}
 	if err := Write(path, Run{Benchmark: "unknown"}); err == nil || !strings.Contains(err.Error(), "### unknown") {
 		t.Errorf("a benchmark without a section: %v", err)
@@ -92,8 +102,8 @@ func TestWrite(t *testing.T) {
 }
 
 func TestGoalOfZero(t *testing.T) {
-	for value, want := range []string{"met", "MISSED"} {
-		if got := (Measurement{Value: float64(value), GoalZero: true}).cells()[5]; got != want {
+	for value, want := range []string{"0", "0 MISSED"} {
+		if got := (Measurement{Value: float64(value), GoalZero: true}).verdict(); got != want {
 			t.Errorf("%d events: got %q, want %q", value, got, want)
 		}
 	}
