@@ -329,7 +329,29 @@ func (n *network) disconnected(text string) {
 
 // allocate stores a change, and then publishes it. If asker is zero, no response is sent.
 func (m *Master) allocate(ctx actors.Context, change *routing.Allocation, asker actors.PID) {
-	m.store(ctx, &local.ApplyRegistryOperation_AllocateNetwork{AllocateNetwork: change}, &hostsChange{change, asker})
+	parts := splitAllocation(change)
+	for _, part := range parts[:len(parts)-1] {
+		m.store(ctx, &local.ApplyRegistryOperation_AllocateNetwork{AllocateNetwork: part}, &response{})
+	}
+	m.store(ctx, &local.ApplyRegistryOperation_AllocateNetwork{AllocateNetwork: parts[len(parts)-1]}, &hostsChange{change, asker})
+}
+
+// hostsPerWrite keeps an operation of the registrar well below the 1 MB that ZooKeeper accepts.
+const hostsPerWrite = 500
+
+// splitAllocation divides a large change. The removals precede a new range, and the hosts follow it, so the registry is valid after each part.
+func splitAllocation(change *routing.Allocation) (parts []*routing.Allocation) {
+	if len(change.Hosts)+len(change.RemovedHosts) <= hostsPerWrite {
+		return []*routing.Allocation{change}
+	}
+	for ids := range slices.Chunk(change.RemovedHosts, hostsPerWrite) {
+		parts = append(parts, &routing.Allocation{RemovedHosts: ids})
+	}
+	parts = append(parts, &routing.Allocation{Range: change.Range, Publisher: change.Publisher})
+	for hosts := range slices.Chunk(change.Hosts, hostsPerWrite) {
+		parts = append(parts, &routing.Allocation{Hosts: hosts})
+	}
+	return parts
 }
 
 // hostsChange publishes hosts after they are stored, so that no block is ever used by two agents.

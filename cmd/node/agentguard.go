@@ -25,7 +25,7 @@ func (n *Node) openGuard(options *AgentOptions, config *local.AgentConfig, view 
 	}
 	guard := network.NewGuard(network.GuardOptions{
 		Ranges: routing.PortRanges(config.Info.GetResources()), Report: feed.Report, TableChanged: feed.Changed(), Log: options.Log,
-		AgentID: func() string { return view().ID() }, Enter: relay.enter,
+		AgentID: func() string { return view().ID() }, Enter: relay.enter, NetworkRange: options.Network.Range,
 		ClosePrivate: options.Network.HostPorts.ClosePrivate && os.Geteuid() == 0,
 	})
 	options.Network.Guard = guard

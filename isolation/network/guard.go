@@ -69,6 +69,8 @@ type GuardOptions struct {
 	Ranges [][2]uint16
 	// ClosePrivate is HostPorts.ClosePrivate. It also applies to containers that were started without it.
 	ClosePrivate bool
+	// NetworkRange returns the range of the network "troupe"; an invalid one if it is unknown. It can be nil.
+	NetworkRange func() netip.Prefix
 	// AgentID returns "" until the agent has registered.
 	AgentID func() string
 	// Report passes a report to the leading master, and returns the requested table. The table is nil if the guard already has it, or

@@ -28,6 +28,8 @@ type guarded struct {
 	isConfined   bool
 	groups       []string
 	privatePorts []firewall.Port
+	// overlay is the range of the network "troupe"; invalid if the container is on another network.
+	overlay netip.Prefix
 	// leave is the result of GuardOptions.Enter.
 	leave func()
 
@@ -43,6 +45,9 @@ func (g *Guard) newGuarded(c GuardedContainer, isRecovered bool) *guarded {
 	group := rights.GroupOf(cmp.Or(c.Order.GetTaskId().GetValue(), c.Order.GetExecutorId().GetValue()), labels)
 	c.Addresses = slices.DeleteFunc(slices.Clone(c.Addresses), func(address netip.Addr) bool { return !address.Is4() })
 	created := &guarded{GuardedContainer: c, isConfined: secrets.IsConfined(labels) || c.uid != 0, groups: routing.PortGroups(group, info), isUnread: isRecovered}
+	if len(routing.Joined(info).GetGroups()) > 0 && len(c.Addresses) > 0 && !c.InEngine {
+		created.overlay = g.rangeOf(c.Addresses[0])
+	}
 	for _, mapping := range routing.PortMappings(info) {
 		if routing.ListsPort(labels, routing.PrivatePortsLabel, mapping.GetHostPort()) {
 			created.privatePorts = append(created.privatePorts, firewall.Port{
@@ -53,6 +58,16 @@ func (g *Guard) newGuarded(c GuardedContainer, isRecovered bool) *guarded {
 		}
 	}
 	return created
+}
+
+// rangeOf returns the range of the network "troupe" that contains an address.
+func (g *Guard) rangeOf(address netip.Addr) netip.Prefix {
+	if g.options.NetworkRange != nil {
+		if network := g.options.NetworkRange(); network.Contains(address) {
+			return network
+		}
+	}
+	return routing.RangeOf(address) // The range has changed, or the router has lost its table. No range is smaller.
 }
 
 // needsFilter reports whether the container has a filter, at least while the host has a firewall.
@@ -68,9 +83,7 @@ func (g *Guard) policyOf(c *guarded) (policy firewall.Policy) {
 	if !g.dependsOnTable(c) {
 		return policy
 	}
-	if len(routing.Joined(c.Order.GetContainer()).GetGroups()) > 0 && len(c.Addresses) > 0 && !c.InEngine {
-		policy.Overlay = routing.RangeOf(c.Addresses[0])
-	}
+	policy.Overlay = c.overlay
 	subnets := g.containerSubnets()
 	if c.isConfined {
 		policy.Confined, policy.ClosedSubnets, policy.Neighbors = true, subnets, g.neighborsOf(c, subnets)

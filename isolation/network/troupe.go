@@ -29,6 +29,15 @@ type Router interface {
 	Join(ctx context.Context, joining *local.Attachment) (gateway netip.Addr, err error)
 	Leave(ctx context.Context, id string)
 	Connections(id string) (int, error)
+	Range() netip.Prefix
+}
+
+// Range returns the range of the network "troupe"; an invalid one if it is unknown. It uses the router that is set at the time of the call.
+func (o *Options) Range() netip.Prefix {
+	if o.Router == nil {
+		return netip.Prefix{}
+	}
+	return o.Router.Range()
 }
 
 // Connections counts the connections that other containers have opened to one on the network "troupe".

@@ -82,7 +82,7 @@ func newMasterFlags(set *flags.Set) *masterFlags {
 	set.PercentageVar(master.RecoveryAgentRemovalLimit, "recovery_agent_removal_limit", "maximum share of agents missing after a failover; the master exits if it is exceeded")
 	set.BoolVar(&master.RequireAgentDomain, "require_agent_domain", "reject agents without a fault domain")
 
-	set.TextFunc("network_range", "", "addresses of the network troupe, on which apps reach each other by name: auto, or a /14; empty: no such network",
+	set.TextFunc("network_range", "", "addresses of the network troupe, on which apps reach each other by name: auto, or a /14 to /10; empty: no such network",
 		flags.Into(&master.NetworkRange, parseNetworkRange))
 
 	set.Section("Limits")
