@@ -39,12 +39,25 @@ func (c *tableTraffic) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg a
 	}
 }
 
+// storeAtOnce is an empty store without delays. The simulated one combines no writes, so it would need minutes for 10,000 tasks.
+func storeAtOnce(ctx actors.Context, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *local.FetchEntries:
+		ctx.Reply(&local.EntriesFetched{Correlation: msg.Correlation})
+	case *local.StoreEntries:
+		ctx.Reply(&local.EntriesStored{Correlation: msg.Correlation})
+	}
+}
+
 // newFleet returns a cluster without the checkers and the port table, whose simulation takes quadratic time.
 func newFleet(t *testing.T, hosts int, traffic *tableTraffic) *scene {
 	s := newSceneWith(t, marathon.Config{}, 0, func(o *Options) {
 		o.Network, o.Encode, o.Recorders = false, false, []actors.Recorder{traffic}
 		o.MasterConfig = &local.MasterConfig{NetworkRange: "10.128.0.0/10"}
 	})
+	s.marathon.Crash()
+	s.marathon.Substitute(storeKind, func(actors.Spec) actors.Spec { return actorOf(storeAtOnce) })
+	s.marathon.Restart()
 	s.Options.Network = true
 	for i := range hosts {
 		h := s.addAgent(i)
@@ -67,7 +80,7 @@ func (s *scene) deployProjects(projects, version int) {
 		change.Changes = append(change.Changes, s.definition(fmt.Sprintf("/project-%04d/web", n), fields, "").Changes...)
 	}
 	ask[*pb.AppsChanged](s, s.marathon.Node, frameworkName, change)
-	for end := s.World.Now().Add(5 * time.Minute); s.hasDeployments() || s.unroutedHost() != nil; s.pass(5 * time.Second) {
+	for end := s.World.Now().Add(5 * time.Minute); s.hasDeployments() || s.unroutedHost() != nil; s.pass(2 * time.Second) {
 		if s.World.Now().After(end) {
 			s.t.Fatalf("version %d doesn't run; deployments: %t", version, s.hasDeployments())
 		}
@@ -110,14 +123,14 @@ func measureFleet(t *testing.T, hosts int) (update, failover tableTraffic) {
 
 	s.Masters[0].Crash()
 	s.Masters[0].Restart()
-	for range 40 {
+	for range 25 {
 		if s.pass(time.Second); s.unroutedHost() != nil {
 			t.Fatalf("%s has lost a route in the failover", s.unroutedHost().Hostname)
 		}
 	}
 	failover = tableTraffic{messages: traffic.messages / hosts, bytes: traffic.bytes / hosts, hosts: traffic.hosts}
 	t.Logf("%d hosts, failover: each router gets %d messages with %d bytes", hosts, failover.messages, failover.bytes)
-	if failover.messages == 0 || failover.hosts > 0 {
+	if failover.messages < 2 || failover.hosts > 0 {
 		t.Errorf("the new master has sent %d messages with %d hosts", traffic.messages, traffic.hosts)
 	}
 	return update, failover

@@ -197,8 +197,11 @@ func TestNameServer(t *testing.T) {
 		listener, err := net.Listen("tcp4", "127.0.0.1:53")
 		for _, server := range []*dns.Server{{PacketConn: packets}, {Listener: listener}} {
 			server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-				response := new(dns.Msg).SetReply(query)
-				response.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: query.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: outside.AsSlice()}}
+				response, name, address := new(dns.Msg).SetReply(query), query.Question[0].Name, outside
+				if strings.HasPrefix(name, "db.blog.") { // an instance in another group
+					address = routing.MemberAddress(h.Block, 100)
+				}
+				response.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: address.AsSlice()}}
 				w.WriteMsg(response)
 			})
 			go server.ActivateAndServe()
@@ -218,6 +221,7 @@ func TestNameServer(t *testing.T) {
 			}{
 				{"db.", dns.TypeA, virtual}, {"db.", dns.TypeAAAA, "NOERROR"}, {"db.shop.marathon.vip.mesos.", dns.TypeA, virtual},
 				{"no.marathon.vip.mesos.", dns.TypeA, "NXDOMAIN"}, {"wiki.test.", dns.TypeA, outside.String()},
+				{"db.blog.marathon.mesos.", dns.TypeA, "NXDOMAIN"}, {"bridged.blog.marathon.mesos.", dns.TypeA, outside.String()},
 				{reversed, dns.TypePTR, spelled}, {spelled, dns.TypeA, client.Address.String()}, {unused, dns.TypePTR, "NXDOMAIN"},
 			} {
 				if got := s.lookUp(client.Namespace, network, server, row.name, row.kind); got != row.want {
