@@ -17,7 +17,7 @@ import (
 // fleetOptions are the flags that change what the benchmark fleet measures.
 type fleetOptions struct{ hosts, phases string }
 
-var standardFleet = fleetOptions{hosts: "25,100", phases: "empty,deploy,idle,update,gradual,failover,loss"}
+var standardFleet = fleetOptions{hosts: "25,100", phases: "empty,deploy,idle,update,failover,projects,projects-update,projects-failover,loss"}
 
 // Rows that have a goal for their change from the smallest to the largest cluster.
 const (
@@ -26,6 +26,7 @@ const (
 	hostCPURow      = "CPU time of a host"
 	hostPacketsRow  = "packets from a host"
 	instanceCPURow  = "CPU time per instance"
+	updateCPURow    = instanceCPURow + ", without idle work"
 )
 
 // fleetStep is a phase in a cluster of one size.
@@ -36,14 +37,16 @@ type fleetStep struct {
 
 func (s fleetStep) String() string { return fmt.Sprintf("%d hosts, %s", s.hosts, s.phase) }
 
-// steps returns the selected phases, with those that they require. Only the largest cluster has faults and a gradual update.
+// steps returns the selected phases, with those that they require. Only the largest cluster has faults.
 func (o fleetOptions) steps() (steps []fleetStep, err error) {
 	all, phases := strings.Split(standardFleet.phases, ","), strings.Split(o.phases, ",")
 	for _, phase := range phases {
 		if !slices.Contains(all, phase) {
 			return nil, fmt.Errorf("flag --phases: expected some of %s, got %q", standardFleet.phases, phase)
 		}
-		if phase != "empty" {
+		if strings.HasPrefix(phase, "projects") {
+			phases = append(phases, "projects")
+		} else if phase != "empty" {
 			phases = append(phases, "deploy")
 		}
 	}
@@ -55,7 +58,8 @@ func (o fleetOptions) steps() (steps []fleetStep, err error) {
 		}
 		steps, previous = append(steps, fleetStep{hosts, "join"}), hosts
 		for _, phase := range all {
-			if onlyLargest := phase == "gradual" || phase == "failover" || phase == "loss"; slices.Contains(phases, phase) && (!onlyLargest || i == len(sizes)-1) {
+			isFault := phase == "failover" || phase == "projects-failover" || phase == "loss"
+			if slices.Contains(phases, phase) && (!isFault || i == len(sizes)-1) {
 				steps = append(steps, fleetStep{hosts, phase})
 			}
 		}
@@ -125,11 +129,13 @@ func (r fleetResults) find(name string) (report.Measurement, bool) {
 func (r fleetResults) growth(small, large int) (rows fleetResults) {
 	for _, goal := range []struct {
 		phase, row string
-		// ofFormer limits the cost of a further host, relative to the former version. Without it, the row may grow by half.
-		ofFormer float64
+		// ofFormer limits the cost of a further host, relative to the former version. Without it, factor limits the growth, unless it is 0.
+		ofFormer, factor float64
 	}{
-		{"empty", leaderCPURow, 1.0 / 5}, {"empty", leaderMemoryRow, 1.0 / 3}, {"idle", leaderCPURow, 1.0 / 5}, {"idle", leaderMemoryRow, 1.0 / 3},
-		{"idle", hostPacketsRow, 0}, {"idle", hostCPURow, 0}, {"update", instanceCPURow, 0},
+		{"empty", leaderCPURow, 1.0 / 5, 0}, {"empty", leaderMemoryRow, 1.0 / 3, 0},
+		{"idle", leaderCPURow, 1.0 / 5, 0}, {"idle", leaderMemoryRow, 1.0 / 3, 0}, {"idle", hostPacketsRow, 0, 1.5}, {"idle", hostCPURow, 0, 1.5},
+		{"update", updateCPURow, 0, 0}, // Each router needs each change of a project on all hosts.
+		{"projects-update", updateCPURow, 0, 1.5},
 	} {
 		from, _ := r.find(fleetStep{small, goal.phase}.String() + ": " + goal.row)
 		to, found := r.find(fleetStep{large, goal.phase}.String() + ": " + goal.row)
@@ -138,7 +144,8 @@ func (r fleetResults) growth(small, large int) (rows fleetResults) {
 		case goal.ofFormer > 0:
 			rows = append(rows, report.Measurement{Name: name + " for each further host", Unit: to.Unit, Value: (to.Value - from.Value) / float64(large-small), GoalRatio: goal.ofFormer})
 		default:
-			rows = append(rows, report.Measurement{Name: fmt.Sprintf("%s, from %d to %d hosts", name, small, large), Unit: "×", Value: to.Value / from.Value, Goal: 1.5})
+			name = fmt.Sprintf("%s, from %d to %d hosts", name, small, large)
+			rows = append(rows, report.Measurement{Name: name, Unit: "×", Value: to.Value / from.Value, Goal: goal.factor})
 		}
 	}
 	return rows

@@ -54,6 +54,9 @@ type fleet struct {
 	credential string
 	// version is that of the last image, and cacheVersion that of the last deployment.
 	version, cacheVersion int
+	// projects are the names of the deployed projects, and replicas is the number of web servers of each.
+	projects []string
+	replicas int
 
 	step      fleetStep
 	elections int // until the previous step
