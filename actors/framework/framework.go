@@ -8,6 +8,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/offers"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -25,6 +26,7 @@ type Framework struct {
 	changes uint64
 	// troubles is the last report, without the problem of storeWatch; nil if there was none.
 	troubles   *wire.ReportTroubles
+	readiness  readiness
 	storeWatch storeWatch
 	outbox     outbox
 	references publisher
@@ -42,11 +44,11 @@ type Framework struct {
 
 // New returns the actor. It doesn't modify the config.
 func New(config *local.FrameworkConfig, scheduler Scheduler) *Framework {
-	return &Framework{
-		scheduler: scheduler,
-		config:    config,
-		info:      proto.CloneOf(config.Info),
+	info := proto.CloneOf(config.Info)
+	if _, outlives := scheduler.(Outliving); outlives && config.AppId != "" { // Another scheduler couldn't use its stored state again.
+		info.Labels = withLabel(info.Labels, references.OwnerLabel, config.AppId)
 	}
+	return &Framework{scheduler: scheduler, config: config, info: info}
 }
 
 // Receive implements actors.Actor.
@@ -56,6 +58,7 @@ func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 	} else if f.awaitsTeardown() {
 		f.receiveWhileFinishing(ctx, msg)
 	}
+	f.reportReadiness(ctx)
 	f.requestStops(ctx)
 	f.watchRevisions(ctx)
 	if f.publishReferences(ctx); f.outcome != nil {

@@ -150,7 +150,7 @@ func (r *stopper) StopChanged(_ *Session, task string, status StopStatus) {
 	r.tell("stop of %s: granted=%t obstacle=%v error=%q", task, status.Granted, status.Obstacle.GetReason(), status.Error)
 }
 
-// TestScripts runs testdata/*.txt. `new [store] [keeps [records]] [refers] [stops] [adopts=TASK] [nameless] [repeats] [waits] [idle]`
+// TestScripts runs testdata/*.txt. `new [store] [keeps [records]] [refers] [stops] [adopts=TASK] [nameless] [repeats] [waits] [idle] [app]`
 // starts a framework, LeaveCluster makes its scheduler reconcile, `from NAME` delivers one message per line from
 // NAME@10.0.0.1:5050, and `wait D` advances the clock. The output shows the effects of the framework and the events
 // that its scheduler receives.
@@ -173,6 +173,9 @@ func runScripts(t *testing.T, images bool) {
 				}
 				if d.HasArg("waits") {
 					config.WaitsPid = "log@10.0.0.9:0"
+				}
+				if d.HasArg("app") {
+					config.AppId, config.TaskId = "/lab/teller", "own"
 				}
 				if d.HasArg("store") {
 					config.StorePid = "store@10.0.0.1:5050"

@@ -215,7 +215,8 @@ func (f *Framework) disconnected(ctx actors.Context, reason string) {
 }
 
 // Outliving is implemented by schedulers that continue after the master has removed their framework, because it was
-// disconnected for longer than its failover_timeout or was torn down. Other schedulers end in this case.
+// disconnected for longer than its failover_timeout or was torn down. Other schedulers end in this case. If such a scheduler runs as an
+// app, the deletion of that app removes the framework with its tasks.
 type Outliving interface {
 	// Removed is called when all tasks are gone. The framework then registers as a new one.
 	Removed(s *Session)

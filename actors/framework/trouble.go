@@ -27,7 +27,7 @@ func (f *Framework) replaceTroubles(ctx actors.Context, troubles []*trouble.Trou
 	f.revise(ctx, &wire.ReportTroubles{Troubles: troubles})
 }
 
-// renewReport repeats the scheduler's problems after the store has stalled or recovered.
+// renewReport repeats the scheduler's problems after the store has stalled or recovered, or the readiness has changed.
 func (f *Framework) renewReport(ctx actors.Context) {
 	next := &wire.ReportTroubles{Troubles: f.troubles.GetTroubles()}
 	if f.troubles == nil || f.troubles.GetOnlyStore() {
@@ -50,6 +50,7 @@ func (f *Framework) report(ctx actors.Context) {
 	}
 	last := f.troubles
 	report := &wire.ReportTroubles{FrameworkId: f.info.Id, Troubles: last.Troubles, Revision: last.Revision, OnlyStore: last.OnlyStore}
+	report.Readiness = f.readiness.reported
 	if !f.storeWatch.isStalled() {
 		f.send(ctx, f.link.master, report)
 		return

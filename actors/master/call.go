@@ -90,7 +90,7 @@ func (m *Master) handleSchedulerCall(ctx actors.Context, msg *local.HandleSchedu
 	case msg.GetDecline() != nil:
 		kind, a = schedulerv1.Call_DECLINE, m.declineOffers(ctx, from, msg.GetDecline())
 	case msg.GetReport() != nil:
-		if a = m.reportTroubles(from, msg.GetReport()); !from.http {
+		if a = m.reportTroubles(ctx, from, msg.GetReport()); !from.http {
 			return // Frameworks don't need a response to a report.
 		}
 	default:

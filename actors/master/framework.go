@@ -65,6 +65,8 @@ type framework struct {
 	reports  bool
 	// The revision of the last report in this subscription.
 	reportRevision uint64
+	// readiness is the last one that its scheduler has reported; nil if there is none.
+	readiness *wire.SchedulerReadiness
 
 	tasks       ordered.Set[string, *task, byTaskID]
 	unreachable ordered.Set[string, *task, byTaskID] // at most max_unreachable_tasks_per_framework

@@ -131,6 +131,7 @@ func (m *Master) latestStatus(ctx actors.Context, t *task) *mesos.TaskStatus {
 	status := m.masterStatus(ctx, t, state, reason, "Reconciliation: Latest task state")
 	copyTaskCondition(status, t.proto)
 	copyFailureCause(status, t.proto)
+	status.Data = m.readinessOf(t)
 	if t.framework.isPreemptible() {
 		copyTime(status, t.proto)
 	}

@@ -99,6 +99,7 @@ func (m *Master) publishReferences(ctx actors.Context, from caller, msg *wire.Pu
 	} else {
 		p.size = size
 		for _, group := range changes {
+			m.removeOwnedFrameworks(ctx, f, group)
 			m.setReferences(f, group)
 		}
 		m.storeReferences(ctx, f, changes)

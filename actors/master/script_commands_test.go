@@ -11,10 +11,12 @@ import (
 
 	"github.com/troupe-project/troupe/actors/actortest"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -254,6 +256,11 @@ func (s *script) launch(t *testing.T, d *datadriven.TestData) actortest.Effects 
 			tasks[len(tasks)-1].Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &image}}
 		}
 		makeMember(tasks[len(tasks)-1], d)
+		if group := arg(d, "scheduler-of", ""); group != "" {
+			tasks[len(tasks)-1].Labels = &mesos.Labels{Labels: []*mesos.Label{
+				{Key: new(secrets.GroupLabel), Value: &group}, {Key: new(marathon.FrameworkLabel), Value: new("true")},
+			}}
+		}
 		if level := arg(d, "level", ""); level != "" {
 			tasks[len(tasks)-1].Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(version.LevelLabel), Value: &level}}}
 		}

@@ -90,7 +90,7 @@ func (m *Master) storeTroubles(ctx actors.Context, a *agent, reported []*trouble
 }
 
 // reportTroubles stores the problems that a framework reported.
-func (m *Master) reportTroubles(from caller, report *wire.ReportTroubles) answer {
+func (m *Master) reportTroubles(ctx actors.Context, from caller, report *wire.ReportTroubles) answer {
 	if !m.recovered {
 		return notRecovered
 	}
@@ -102,6 +102,7 @@ func (m *Master) reportTroubles(from caller, report *wire.ReportTroubles) answer
 		return accepted
 	}
 	f.reportRevision = report.GetRevision()
+	m.passReadiness(ctx, f, report.Readiness)
 	next := boundedTo(mostOfServices, report.GetTroubles())
 	if f.isConfined() {
 		next = bounded(next)
@@ -128,7 +129,7 @@ func attribute(reported []*trouble.Trouble, f *framework) {
 // reportedTroubles handles the report of a framework that is an actor. There is no response, because the framework
 // doesn't need one.
 func (m *Master) reportedTroubles(ctx actors.Context, report *wire.ReportTroubles) {
-	if a := m.reportTroubles(caller{pid: ctx.Sender()}, report); a != accepted {
+	if a := m.reportTroubles(ctx, caller{pid: ctx.Sender()}, report); a != accepted {
 		ctx.Log().Info().Str("framework", report.GetFrameworkId().GetValue()).Str("reason", a.message).Msg("ignoring a framework's report of problems")
 	}
 }

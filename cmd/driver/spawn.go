@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
@@ -94,6 +95,9 @@ func spawn(runtime *live.Node, name string, way link, options Options, program s
 	config := &local.FrameworkConfig{
 		Info: info, MasterPid: way.master.Text(), ReportPid: report.Self().Text(), WaitsPid: waiting.Self().Text(),
 		ExplicitAcknowledgements: options.ExplicitAcknowledgements,
+	}
+	if os.Getenv("TROUPE_FRAMEWORK_GROUP") != "" {
+		config.AppId, config.TaskId = os.Getenv("MARATHON_APP_ID"), os.Getenv("MESOS_TASK_ID")
 	}
 	if kept != nil {
 		store, err := open("store", options.adapter(name+"-store", statestore.NewAdapter(kept)))

@@ -49,6 +49,9 @@ func (a *App) IsChecked(inDeployment bool) bool {
 		slices.ContainsFunc(a.GetHealthChecks(), func(check *HealthCheck) bool { return !check.IsOfImage() })
 }
 
+// IsScheduler reports whether the instances of an app run frameworks.
+func (a *App) IsScheduler() bool { return a.GetPod() == nil && a.GetLabels()[FrameworkLabel] == "true" }
+
 // IsOfImage reports whether the check is the HEALTHCHECK of the app's image. If the image has none, it always passes.
 func (c *HealthCheck) IsOfImage() bool { return c.GetProtocol() == "IMAGE" }
 

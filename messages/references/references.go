@@ -15,11 +15,15 @@ import (
 // KeyPrefix begins the keys of the registry's entries of the type Stored.
 const KeyPrefix = "reference/"
 
+// OwnerLabel is the label of a framework with the ID of the definition that runs its scheduler; see Definition.Scheduler.
+const OwnerLabel = "troupe-owner"
+
 // IsEmpty reports whether a definition refers to nothing.
 func (d *Definition) IsEmpty() bool {
 	images := len(d.GetImages()) + len(d.GetCachedImages()) + len(d.GetEarlierVersions())
 	data := len(d.GetVolumes()) + len(d.GetHostPaths())
-	return images+data+len(d.GetSecrets())+len(d.GetPrepared())+len(d.GetSteps()) == 0 && d.GetSet() == nil && d.GetRevision() == nil
+	declares := d.GetSet() != nil || d.GetRevision() != nil || d.GetScheduler()
+	return images+data+len(d.GetSecrets())+len(d.GetPrepared())+len(d.GetSteps()) == 0 && !declares
 }
 
 // AllImages returns the images of a definition and of its earlier versions.

@@ -44,6 +44,8 @@ const (
 	NetworkOwnerEnded = "network_owner_ended"
 	// Stopped means that the cluster has killed the task. Only the batch queue records this cause.
 	Stopped = "stopped"
+	// SchedulerFailure is no end: the scheduler in a running task has reported a failed attempt. Only Marathon records this cause.
+	SchedulerFailure = "scheduler_failure"
 )
 
 // Causes of a failed launch.

@@ -49,7 +49,7 @@
 //	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go, sleep.go, maintenance.go
 //	members of databases   member.go, primary.go, memberhealth.go, memberrun.go
 //	waiting tasks          demand.go, queue.go, formerqueue.go, role.go, volumewait.go
-//	running tasks          health.go, readiness.go, visitor.go, unreachable.go, move.go, run.go
+//	running tasks          health.go, readiness.go, scheduler.go, visitor.go, unreachable.go, move.go, run.go
 //	images                 image.go, pull.go
 //	volumes without names  reservation.go, resumption.go, orphanedvolume.go
 //	reports                status.go, event.go, trouble.go, symptom.go

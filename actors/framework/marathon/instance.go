@@ -65,9 +65,9 @@ func (i *instance) isUnreachable() bool {
 }
 
 // ready reports whether the instance is ready to serve requests: it is running, and has passed its health and readiness
-// checks, if any.
+// checks, if any. A scheduler has also reported that it is ready.
 func (i *instance) ready() bool {
-	return i.serves() && i.record.GetMinRunningTime() == nil
+	return i.serves() && i.record.GetMinRunningTime() == nil && !i.awaitsScheduler()
 }
 
 // stale reports whether the instance has an outdated configuration. Definitions that differ only in the number of
@@ -252,7 +252,9 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 		m.watchHealth(s, i)
 		m.readinessDue(s, i.taskID)
 		m.minRunningDue(s, i.taskID)
+		m.schedulerReportDue(s, i.taskID)
 	}
+	m.followScheduler(s, i, status)
 	m.keepInstance(i)
 	m.markDirty(a.id())
 }

@@ -103,6 +103,9 @@ func (m *Marathon) instanceOf(s *framework.Session, d *demand, offer *mesos.Offe
 	if readiness := m.readinessOf(def, id); readiness != nil {
 		i.change().Readiness = readiness
 	}
+	if def.IsScheduler() && m.awaitsReadiness(def.GetId()) {
+		i.change().SchedulerReason = new("")
+	}
 	if len(visitedDomains(def)) > 0 {
 		i.change().ClosedPort = new("")
 	}

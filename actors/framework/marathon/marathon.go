@@ -374,6 +374,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.readinessDue(s, msg.TaskId)
 	case *pb.MinRunningDue:
 		m.minRunningDue(s, msg.TaskId)
+	case *pb.SchedulerReportDue:
+		m.schedulerReportDue(s, msg.TaskId)
 	case *wire.NetworkJoined, *local.JoinNetworkDue:
 		m.receiveNetwork(s, msg)
 	case *pb.Probed:

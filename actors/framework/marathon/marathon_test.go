@@ -76,6 +76,7 @@ var (
 //	                      status of the Nth launched task, and its address if it has its own network. The input is its message.
 //	probed N [FAILURE]    result of a health check of the Nth task
 //	readiness N [FAILURE] result of a readiness check of the Nth task
+//	scheduler N           readiness of the scheduler in the Nth task
 //	task N                prints the Nth launched task, one field per line
 //	ids                   prints the IDs of all launched tasks
 //	call NAME             any other call, with its fields in text format
@@ -247,6 +248,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		for _, task := range w.tasks {
 			fmt.Fprintln(&w.out, task.GetTaskId().GetValue())
 		}
+	case "scheduler":
+		w.reportReadiness(d)
 	case "probed", "readiness":
 		var task int
 		fmt.Sscan(d.CmdArgs[0].Key, &task)
@@ -617,6 +620,9 @@ func (w *world) see(effects actortest.Effects) {
 					fmt.Fprintln(&w.out, "reference", definition.Id, definition.AllImages())
 					if cached := definition.CachedImages; cached != nil {
 						fmt.Fprintln(&w.out, "  cached", regexp.MustCompile("sha256:0+").ReplaceAllString(fmt.Sprint(cached), ""))
+					}
+					if definition.Scheduler {
+						fmt.Fprintln(&w.out, "  scheduler")
 					}
 					if set := definition.Set; set != nil {
 						fmt.Fprintf(&w.out, "  set of %d, of which %d may be unavailable\n", set.Size, set.MaxUnavailable)

@@ -52,6 +52,7 @@ func (m *Marathon) updateReferences() {
 			record = a.record
 		}
 		versions := &references.Definition{Kind: images.App, Id: id, Prepared: m.preparedKeys(record), CachedImages: m.cachedImages(a)}
+		versions.Scheduler = a.hasSchedulers()
 		for _, one := range m.imagesOfVersions(record) {
 			if one.Current {
 				versions.Images = append(versions.Images, one.Images...)

@@ -55,6 +55,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 				m.watchHealth(s, i)
 				m.readinessDue(s, i.taskID)
 				m.minRunningDue(s, i.taskID)
+				m.schedulerReportDue(s, i.taskID)
 			}
 			if i.record.GetUnconfirmed() {
 				m.unconfirmed.Set(i.reservation(), true)

@@ -283,7 +283,9 @@ func (a *app) readyText() string {
 }
 
 // failsCheck reports whether a health check or a routed port keeps an instance from being ready.
-func (a *app) failsCheck() bool { return whyNotReady(a) != "" || a.closedPort() != "" }
+func (a *app) failsCheck() bool {
+	return whyNotReady(a) != "" || a.closedPort() != "" || a.unreadyScheduler() != nil
+}
 
 // explainUnready adds to a problem why instances of an app aren't ready, if that is known.
 func (a *app) explainUnready(one *trouble.Trouble) *trouble.Trouble {
@@ -294,6 +296,10 @@ func (a *app) explainUnready(one *trouble.Trouble) *trouble.Trouble {
 	failure := whyNotReady(a)
 	if address := a.closedPort(); failure == "" && address != "" {
 		one.Text += ", because its port for the load balancer refuses connections at " + address
+	}
+	if i := a.unreadyScheduler(); failure == "" && i != nil {
+		one.Text += ", because its scheduler isn't ready"
+		return one.Quote(cmp.Or(i.record.GetSchedulerReason(), "it hasn't subscribed yet"), "")
 	}
 	return quoteCheck(one, failure)
 }

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -70,6 +71,10 @@ func (d *diagnosis) explainChecks(instances []*instance) {
 			Advise("Check that the app listens on this port, on all addresses. In a Compose file, `expose` sets the port.").
 			Then("Show its output", reason.AppLogs, a.id())
 	}
+	if i := a.unreadyScheduler(); i != nil {
+		cause := cmp.Or(text.FirstLine(i.record.GetSchedulerReason()), "it hasn't subscribed yet")
+		d.block("scheduler_unready", "its scheduler isn't ready: "+cause).OfTask(i.taskID).Then("Show its output", reason.AppLogs, a.id())
+	}
 }
 
 // withCheckOutput names the task, because the app's ID would mean its replacement, whose checks haven't run yet.
@@ -108,7 +113,11 @@ func (d *diagnosis) explainFailure(isBlocking bool) {
 		return
 	}
 	age := units.FormatAge(d.s.Now().Sub(parseMoment(last.GetTimestamp()).time()))
-	one := d.note(appstate.Failed, fmt.Sprintf("the last finished instance, %s ago on %s, ended as %s: %s", age, host, last.GetState(), message))
+	summary := fmt.Sprintf("the last finished instance, %s ago on %s, ended as %s: %s", age, host, last.GetState(), message)
+	if end.GetCause() == termination.SchedulerFailure {
+		summary = fmt.Sprintf("its scheduler reported a failure %s ago: %s", age, message)
+	}
+	one := d.note(appstate.Failed, summary)
 	one.OfTask(last.GetTaskId()).Blocking = isBlocking
 	adviseWithRollback := func(advice string) {
 		if one.Advise(advice); d.earlierWorking(d.a) != nil {
@@ -126,7 +135,7 @@ func (d *diagnosis) explainFailure(isBlocking bool) {
 		adviseWithRollback("Correct the setting that the message names.")
 	default:
 		logs := reason.AppLogs // They include the last failed instance only while one is missing.
-		if len(d.a.instances) >= max(1, int(d.status.App.GetInstances())) {
+		if cause != termination.SchedulerFailure && len(d.a.instances) >= max(1, int(d.status.App.GetInstances())) {
 			logs = reason.PreviousLogs
 		}
 		if one.Then("Show its output", logs, id); cause == termination.Unhealthy {
