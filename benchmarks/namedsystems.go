@@ -42,18 +42,18 @@ var processID = os.Getpid()
 
 type namedSettings struct{ Master, Database string }
 
-var namedHost = newRole("named-host", func(ctx context.Context, database string) {
+var namedWorker = newRole("named-worker", func(ctx context.Context, database string) {
 	program := namedApp.Program(named.Deployment{Store: must(postgres.Open(database, namedApp.Name))})
 	check(driver.RunProgramExecutor(ctx, driver.ExecutorOptions{}, program))
 })
 
-// namedClient is the scheduler, which has no actors. It reports the processes of the hosts when these have their shards.
+// namedClient is the scheduler, which has no actors. It reports the processes of the workers when these have their shards.
 var namedClient = newRole("named-client", func(ctx context.Context, settings namedSettings) {
 	ctx, stop := context.WithCancel(ctx)
 	serve := func(ctx context.Context, client *named.Client) {
 		defer stop()
 		var processes map[int]int
-		check(eventually(ctx, 100*time.Millisecond, "all hosts have their shards", func() error {
+		check(eventually(ctx, 100*time.Millisecond, "all workers have their shards", func() error {
 			processes = map[int]int{}
 			for name := range 1000 {
 				reply, err := client.Ask(ctx, named.Address{Kind: "process", Name: fmt.Sprint(name)}, question)
@@ -70,10 +70,11 @@ var namedClient = newRole("named-client", func(ctx context.Context, settings nam
 		tell(slices.Collect(maps.Keys(processes)))
 		serveAskLoads(func(kind, name string) { must(client.Ask(ctx, named.Address{Kind: kind, Name: name}, question)) })
 	}
-	host := framework.Task{ID: "host", Executor: "host", Resources: "cpus:1;mem:2048", Command: text.ShellLine(namedHost.line(settings.Database)...)}
+	worker := framework.Task{ID: "worker", Executor: "worker", Resources: "cpus:1;mem:2048"}
+	worker.Command = text.ShellLine(namedWorker.line(settings.Database)...)
 	_, err := driver.RunProgram(ctx, driver.Options{Info: &mesos.FrameworkInfo{Name: &namedApp.Name}, Master: settings.Master},
 		namedApp.Program(named.Deployment{
-			Task: host.Info(), Hosts: namedNodes, Store: must(postgres.Open(settings.Database, namedApp.Name)), Serve: serve,
+			Task: worker.Info(), Workers: namedNodes, Store: must(postgres.Open(settings.Database, namedApp.Name)), Serve: serve,
 		}))
 	if ctx.Err() == nil {
 		check(err)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -32,7 +33,11 @@ func TestNamedActors(t *testing.T) {
 	hosttest.Slow(t, "frameworks")
 	s := &cartShop{site: newSite(t)}
 	s.client = &http.Client{Transport: &http.Transport{DialContext: s.Dial, MaxIdleConnsPerHost: customers}}
-	s.serveImages(map[string]v1.Image{"postgres:17": applicationImages(t)["postgres"], "carts:1": cartsImage(t, "1"), "carts:2": cartsImage(t, "2")})
+	s.serveImages(map[string]v1.Image{
+		"postgres:17": applicationImages(t)["postgres"], "carts:1": cartsImage(t, "1", "/carts"), "carts:2": cartsImage(t, "2", "/carts"),
+		// Its scheduler works, but starts the workers from a path that they don't have.
+		"carts:broken": cartsImage(t, "3", "sh", "-c", "cp /carts /state/carts && exec /state/carts"),
+	})
 	first := s.addHost()
 	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	first.awaitOutput("troupe app list", "^")
@@ -44,7 +49,7 @@ func TestNamedActors(t *testing.T) {
 			t.Log(state)
 		}
 	}()
-	s.apply("carts:1")
+	first.do(applyCarts("carts:1"))
 	s.awaitShards(1)
 	hosttest.Eventually(t, "the web app responds", func() error { _, err := s.items(0); return err })
 	defer s.startCustomers()()
@@ -56,15 +61,35 @@ func TestNamedActors(t *testing.T) {
 		}
 		s.awaitShards(3)
 	})
+	s.step("update to a broken image", false, func() {
+		former := s.awaitShards(3)
+		output := first.do(applyCarts("carts:broken") + ` 2>&1; echo "status $?"`)
+		if t.Log(output); strings.Contains(output, "status 0") || !strings.Contains(output, "times: its task worker-") {
+			t.Errorf("apply hasn't reported the failing workers")
+		}
+		if now := s.awaitShards(3); !slices.Equal(now, former) {
+			t.Errorf("the workers are %v, and were %v", now, former)
+		}
+	})
 	s.step("update the image", false, func() {
 		former := s.awaitShards(3)
-		s.apply("carts:2")
-		hosttest.Eventually(t, "all executors are new", func() error {
-			if now := s.awaitShards(3); slices.ContainsFunc(now, func(id string) bool { return slices.Contains(former, id) }) {
-				return fmt.Errorf("%v were %v", now, former)
+		first.do(applyCarts("carts:2"))
+		running := first.MustRun("troupe tasks")
+		if slices.ContainsFunc(former, func(id string) bool { return strings.Contains(running, id) }) {
+			t.Errorf("apply has ended before the workers %v:\n%s", former, running)
+		}
+		s.awaitShards(3)
+	})
+	s.step("delete the service, and apply it again", true, func() {
+		first.do("MESOS_CREDENTIAL=~/ann.credential troupe app delete --yes /shop/carts")
+		hosttest.Eventually(t, "the workers have ended", func() error {
+			if running := first.MustRun("troupe tasks"); strings.Contains(running, "worker-") {
+				return errors.New(running)
 			}
 			return nil
 		})
+		first.do(applyCarts("carts:2"))
+		s.awaitShards(3)
 	})
 	second, third := s.hosts[1], s.hosts[2]
 	s.step("partition a host", true, func() { (&database{}).partition(second) })
@@ -89,7 +114,7 @@ func TestNamedActors(t *testing.T) {
 	s.step("lose a host", true, second.PowerOff)
 }
 
-func cartsImage(t *testing.T, version string) v1.Image {
+func cartsImage(t *testing.T, version string, command ...string) v1.Image {
 	path, err := processtest.Build(t.Context(), t.TempDir(), "cmd/examples/carts")
 	program, unread := os.ReadFile(path)
 	if err := errors.Join(err, unread); err != nil {
@@ -97,7 +122,7 @@ func cartsImage(t *testing.T, version string) v1.Image {
 	}
 	file := imagetest.File("carts", string(program))
 	file.Mode = 0o755
-	config := v1.Config{Env: []string{"PATH=/bin", "VERSION=" + version}, Cmd: []string{"/carts"}}
+	config := v1.Config{Env: []string{"PATH=/bin", "VERSION=" + version}, Cmd: command}
 	return imagetest.Image(t, config, imagetest.Busybox(t), imagetest.Layer(t, file))
 }
 
@@ -118,10 +143,10 @@ type addition struct {
 	status       int // 0 without a response
 }
 
-// apply deploys the example's file, with images instead of builds.
-func (s *cartShop) apply(image string) {
-	s.hosts[0].do(`cd shop && echo 'services: {carts: {build: !reset null, image: "` + image + `"}, web: {build: !reset null, image: "carts:1"}}' > images.yaml &&
-		DB_PASSWORD=sesame MESOS_CREDENTIAL=~/ann.credential troupe apply compose.yaml images.yaml`)
+// applyCarts returns the command that deploys the example's file, with images instead of builds.
+func applyCarts(image string) string {
+	return `cd shop && echo 'services: {carts: {build: !reset null, image: "` + image + `"}, web: {build: !reset null, image: "carts:1"}}' > images.yaml &&
+		DB_PASSWORD=sesame MESOS_CREDENTIAL=~/ann.credential troupe apply compose.yaml images.yaml`
 }
 
 // awaitShards waits until each of this number of executors has shards, and returns their IDs.
@@ -139,7 +164,7 @@ func (s *cartShop) awaitShards(count int) (executors []string) {
 		}
 		return nil
 	})
-	return executors
+	return slices.Sorted(slices.Values(executors))
 }
 
 func (s *cartShop) url(customer int) string {

@@ -78,7 +78,7 @@ func (Response_Outcome) EnumDescriptor() ([]byte, []int) {
 	return file_shards_shards_proto_rawDescGZIP(), []int{1, 0}
 }
 
-// From a router to the host of a named actor, which responds with Response.
+// From a router to the worker of a named actor, which responds with Response.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique among the requests of the router, and equal in all attempts.
@@ -298,7 +298,7 @@ func (x *Failure) GetReason() string {
 	return ""
 }
 
-// From a router to a host or the scheduler, which respond with Table.
+// From a router to a worker or the scheduler, which respond with Table.
 type GetTable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -335,10 +335,10 @@ func (*GetTable) Descriptor() ([]byte, []int) {
 	return file_shards_shards_proto_rawDescGZIP(), []int{3}
 }
 
-// The hosts and their shards.
+// The workers and their shards.
 type Table struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of shards; 0 if the sender knows only the hosts.
+	// The number of shards; 0 if the sender knows only the workers.
 	Shards        uint32   `protobuf:"varint,1,opt,name=shards,proto3" json:"shards,omitempty"`
 	Leases        []*Lease `protobuf:"bytes,2,rep,name=leases,proto3" json:"leases,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -389,18 +389,18 @@ func (x *Table) GetLeases() []*Lease {
 	return nil
 }
 
-// The exclusive right of a host to its shards.
+// The exclusive right of a worker to its shards.
 type Lease struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A random ID. A host takes a new one after it has lost its lease.
+	// A random ID. A worker takes a new one after it has lost its lease.
 	Owner string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The number of the owner's changes, from 1.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// The PID of the host.
-	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
+	// The PID of the worker.
+	Worker string `protobuf:"bytes,3,opt,name=worker,proto3" json:"worker,omitempty"`
 	// In ascending order.
 	Shards []uint32 `protobuf:"varint,4,rep,packed,name=shards,proto3" json:"shards,omitempty"`
-	// The host takes no further shards.
+	// The worker takes no further shards.
 	Leaving       bool `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -450,9 +450,9 @@ func (x *Lease) GetVersion() uint64 {
 	return 0
 }
 
-func (x *Lease) GetHost() string {
+func (x *Lease) GetWorker() string {
 	if x != nil {
-		return x.Host
+		return x.Worker
 	}
 	return ""
 }
@@ -532,7 +532,7 @@ func (x *State) GetData() []byte {
 	return nil
 }
 
-// From a host to the store, which responds with Synced. named.Store describes the transaction.
+// From a worker to the store, which responds with Synced. named.Store describes the transaction.
 type Sync struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -700,7 +700,7 @@ func (x *Synced) GetError() string {
 	return ""
 }
 
-// From a host that has released a shard to its next owner.
+// From a worker that has released a shard to its next owner.
 type ShardReleased struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -737,7 +737,7 @@ func (*ShardReleased) Descriptor() ([]byte, []int) {
 	return file_shards_shards_proto_rawDescGZIP(), []int{9}
 }
 
-// From a scheduler that is the store to its hosts.
+// From a scheduler that is the store to its workers.
 type StoreAvailable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -774,7 +774,7 @@ func (*StoreAvailable) Descriptor() ([]byte, []int) {
 	return file_shards_shards_proto_rawDescGZIP(), []int{10}
 }
 
-// From a host to the adapter that runs Deployment.Serve.
+// From a worker to the adapter that runs Deployment.Serve.
 type StopServing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -814,10 +814,10 @@ func (*StopServing) Descriptor() ([]byte, []int) {
 // What the scheduler runs. It arrives as a message, so that a replay needs no settings.
 type Settings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The template of the hosts' tasks.
-	Task   *v1.TaskInfo `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
-	Hosts  uint32       `protobuf:"varint,2,opt,name=hosts,proto3" json:"hosts,omitempty"`
-	Shards uint32       `protobuf:"varint,3,opt,name=shards,proto3" json:"shards,omitempty"`
+	// The template of the workers' tasks.
+	Task    *v1.TaskInfo `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	Workers uint32       `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`
+	Shards  uint32       `protobuf:"varint,3,opt,name=shards,proto3" json:"shards,omitempty"`
 	// The program has its own store.
 	ExternalStore bool `protobuf:"varint,4,opt,name=external_store,json=externalStore,proto3" json:"external_store,omitempty"`
 	// A digest of the task, whose variables are masked in recordings.
@@ -863,9 +863,9 @@ func (x *Settings) GetTask() *v1.TaskInfo {
 	return nil
 }
 
-func (x *Settings) GetHosts() uint32 {
+func (x *Settings) GetWorkers() uint32 {
 	if x != nil {
-		return x.Hosts
+		return x.Workers
 	}
 	return 0
 }
@@ -891,8 +891,8 @@ func (x *Settings) GetRevision() string {
 	return ""
 }
 
-// A host, as the scheduler stores it.
-type Host struct {
+// A worker, as the scheduler stores it.
+type Worker struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TaskId  string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	AgentId string                 `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
@@ -906,20 +906,20 @@ type Host struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Host) Reset() {
-	*x = Host{}
+func (x *Worker) Reset() {
+	*x = Worker{}
 	mi := &file_shards_shards_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Host) String() string {
+func (x *Worker) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Host) ProtoMessage() {}
+func (*Worker) ProtoMessage() {}
 
-func (x *Host) ProtoReflect() protoreflect.Message {
+func (x *Worker) ProtoReflect() protoreflect.Message {
 	mi := &file_shards_shards_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -931,47 +931,47 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Host.ProtoReflect.Descriptor instead.
-func (*Host) Descriptor() ([]byte, []int) {
+// Deprecated: Use Worker.ProtoReflect.Descriptor instead.
+func (*Worker) Descriptor() ([]byte, []int) {
 	return file_shards_shards_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *Host) GetTaskId() string {
+func (x *Worker) GetTaskId() string {
 	if x != nil {
 		return x.TaskId
 	}
 	return ""
 }
 
-func (x *Host) GetAgentId() string {
+func (x *Worker) GetAgentId() string {
 	if x != nil {
 		return x.AgentId
 	}
 	return ""
 }
 
-func (x *Host) GetRevision() string {
+func (x *Worker) GetRevision() string {
 	if x != nil {
 		return x.Revision
 	}
 	return ""
 }
 
-func (x *Host) GetPid() string {
+func (x *Worker) GetPid() string {
 	if x != nil {
 		return x.Pid
 	}
 	return ""
 }
 
-func (x *Host) GetReady() bool {
+func (x *Worker) GetReady() bool {
 	if x != nil {
 		return x.Ready
 	}
 	return false
 }
 
-func (x *Host) GetKilled() bool {
+func (x *Worker) GetKilled() bool {
 	if x != nil {
 		return x.Killed
 	}
@@ -1127,11 +1127,11 @@ const file_shards_shards_proto_rawDesc = "" +
 	"\bGetTable\"M\n" +
 	"\x05Table\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\rR\x06shards\x12,\n" +
-	"\x06leases\x18\x02 \x03(\v2\x14.troupe.shards.LeaseR\x06leases\"}\n" +
+	"\x06leases\x18\x02 \x03(\v2\x14.troupe.shards.LeaseR\x06leases\"\x81\x01\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
-	"\x04host\x18\x03 \x01(\tR\x04host\x12\x16\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06worker\x18\x03 \x01(\tR\x06worker\x12\x16\n" +
 	"\x06shards\x18\x04 \x03(\rR\x06shards\x12\x18\n" +
 	"\aleaving\x18\x05 \x01(\bR\aleaving\"C\n" +
 	"\x05State\x12\x12\n" +
@@ -1153,14 +1153,14 @@ const file_shards_shards_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\tR\x05error\"\x0f\n" +
 	"\rShardReleased\"\x10\n" +
 	"\x0eStoreAvailable\"\r\n" +
-	"\vStopServing\"\xa3\x01\n" +
+	"\vStopServing\"\xa7\x01\n" +
 	"\bSettings\x12&\n" +
-	"\x04task\x18\x01 \x01(\v2\x12.mesos.v1.TaskInfoR\x04task\x12\x14\n" +
-	"\x05hosts\x18\x02 \x01(\rR\x05hosts\x12\x16\n" +
+	"\x04task\x18\x01 \x01(\v2\x12.mesos.v1.TaskInfoR\x04task\x12\x18\n" +
+	"\aworkers\x18\x02 \x01(\rR\aworkers\x12\x16\n" +
 	"\x06shards\x18\x03 \x01(\rR\x06shards\x12%\n" +
 	"\x0eexternal_store\x18\x04 \x01(\bR\rexternalStore\x12\x1a\n" +
-	"\brevision\x18\x05 \x01(\tR\brevision\"\x96\x01\n" +
-	"\x04Host\x12\x17\n" +
+	"\brevision\x18\x05 \x01(\tR\brevision\"\x98\x01\n" +
+	"\x06Worker\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\tR\brevision\x12\x10\n" +
@@ -1201,7 +1201,7 @@ var file_shards_shards_proto_goTypes = []any{
 	(*StoreAvailable)(nil), // 11: troupe.shards.StoreAvailable
 	(*StopServing)(nil),    // 12: troupe.shards.StopServing
 	(*Settings)(nil),       // 13: troupe.shards.Settings
-	(*Host)(nil),           // 14: troupe.shards.Host
+	(*Worker)(nil),         // 14: troupe.shards.Worker
 	(*TickDue)(nil),        // 15: troupe.shards.TickDue
 	(*SyncDue)(nil),        // 16: troupe.shards.SyncDue
 	(*LapseDue)(nil),       // 17: troupe.shards.LapseDue

@@ -30,7 +30,7 @@ type Address struct{ Kind, Name string }
 
 func (a Address) String() string { return a.Kind + "/" + a.Name }
 
-// validate refuses what a store might refuse, since that would fail the writes of all actors of a host.
+// validate refuses what a store might refuse, since that would fail the writes of all actors of a worker.
 func (a Address) validate() error {
 	if len(a.Name) > maxName || !utf8.ValidString(a.Kind) || !utf8.ValidString(a.Name) || strings.Contains(a.Name, "\x00") {
 		return fmt.Errorf("invalid name %.50q: expected at most %d bytes of UTF-8 without NUL", a, maxName)
@@ -38,7 +38,7 @@ func (a Address) validate() error {
 	return nil
 }
 
-// shard hashes the address with FNV-1a. The function must never change, because hosts of two builds serve together during an update.
+// shard hashes the address with FNV-1a. The function must never change, because workers of two builds serve together during an update.
 func (a Address) shard(count int) uint32 {
 	return uint32(mix(hash(a.Kind)+mix(hash(a.Name))) % uint64(count))
 }
@@ -88,7 +88,7 @@ func Durable[S actors.Message](receive func(c *Context, state S, msg actors.Mess
 }
 
 // InMemory returns a kind that never waits for the store. Its state is empty again after a panic, an idle stop, or a move to another
-// host. During a partition, two activations of a name can respond.
+// worker. During a partition, two activations of a name can respond.
 func InMemory[S actors.Message](receive func(c *Context, state S, msg actors.Message)) Kind {
 	var none S // Its type isn't registered yet while the variables of its package are initialized.
 	return Kind{
@@ -107,7 +107,7 @@ func (k Kind) Apply(state []byte, request *shards.Request) (after, reply []byte,
 	return after, c.reply, err
 }
 
-// activation is an actor in the memory of a host.
+// activation is an actor in the memory of a worker.
 type activation struct {
 	address Address
 	// state is nil until it is needed, and after a failed turn. data is its encoding after the last successful turn of a durable actor.
@@ -184,7 +184,7 @@ func (c *Context) NewID() string {
 	return uuid.NewSHA1(uuid.Nil, fmt.Append(nil, c.request.Id, c.request.Time, c.ids)).String()
 }
 
-// Log returns the logger of the host, with the actor's address.
+// Log returns the logger of the worker, with the actor's address.
 func (c *Context) Log() *zerolog.Logger {
 	return new(c.log.With().Stringer("named", c.Self()).Logger())
 }
@@ -199,11 +199,11 @@ func (c *Context) Reply(msg actors.Message) {
 func (c *Context) Send(to Address, msg actors.Message) { c.send(to, msg, false) }
 
 // Ask is like Send, but the actor later receives the reply, an *emptypb.Empty if there is none, or a *shards.Failure. It receives
-// nothing if its own host is lost.
+// nothing if its own worker is lost.
 func (c *Context) Ask(to Address, msg actors.Message) { c.send(to, msg, true) }
 
 func (c *Context) send(to Address, msg actors.Message, wantsReply bool) {
-	request, err := NewRequest(to, msg, time.Time{}) // The host sets the time.
+	request, err := NewRequest(to, msg, time.Time{}) // The worker sets the time.
 	if c.err = cmp.Or(c.err, err); err == nil {
 		request.SenderKind, request.SenderName = c.request.Kind, c.request.Name
 		c.sends = append(c.sends, outgoing{request, wantsReply})

@@ -25,7 +25,7 @@ import (
 const (
 	defaultShards, maxShards = 256, 4096
 	defaultIdle              = 5 * time.Minute
-	defaultHosts             = 3
+	defaultWorkers           = 3
 )
 
 // The kinds of the adapters, which are also their names.
@@ -40,7 +40,7 @@ type App struct {
 	Name string
 	// Kinds contains the behavior for each Address.Kind. The store keeps states under these keys, so don't rename one.
 	Kinds map[string]Kind
-	// Shards is the number of units in which names move between hosts; the default is 256. The store records it at the first start, and
+	// Shards is the number of units in which names move between workers; the default is 256. The store records it at the first start, and
 	// ignores later changes.
 	Shards int
 	// Idle is the time without a message after which an activation stops; the default is five minutes.
@@ -74,15 +74,15 @@ func (a App) Validate() error {
 
 // Deployment determines how an App runs. A replay needs none of its fields.
 type Deployment struct {
-	// Task is the template of the hosts, from framework.Task with an Executor. When it changes, the scheduler starts new hosts, and then
-	// stops the former ones one at a time.
+	// Task is the template of the workers, from framework.Task with an Executor. When it changes, the scheduler starts new workers,
+	// and then stops the former ones one at a time.
 	Task *mesos.TaskInfo
-	// Hosts is the maximum number of hosts, each on its own agent; the default is 3.
-	Hosts int
+	// Workers is the maximum number of workers, each on its own agent; the default is 3.
+	Workers int
 	// Store keeps the states. The default is the scheduler's own state, for up to 32 MB.
 	Store Store
-	// Serve runs in its own goroutine in the scheduler or host, for example as an HTTP server. ctx ends a few seconds before a host exits.
-	// Optional.
+	// Serve runs in its own goroutine in the scheduler or worker, for example as an HTTP server. ctx ends a few seconds before a worker
+	// exits. Optional.
 	Serve func(ctx context.Context, client *Client)
 }
 
@@ -93,16 +93,16 @@ func (a App) Program(d Deployment) sdk.Program {
 	}
 	task, _ := typed.Pack(d.Task) // The launch of an invalid task fails with the reason.
 	settings := &shards.Settings{
-		Task: d.Task, Hosts: uint32(cmp.Or(d.Hosts, defaultHosts)), Shards: uint32(cmp.Or(a.Shards, defaultShards)),
+		Task: d.Task, Workers: uint32(cmp.Or(d.Workers, defaultWorkers)), Shards: uint32(cmp.Or(a.Shards, defaultShards)),
 		ExternalStore: d.Store != nil, Revision: fmt.Sprintf("%.8x", sha256.Sum256(task)),
 	}
 	watch := &watchdog{}
 	a.Kinds = watch.wrap(a.Kinds)
 	return sdk.Program{
 		Scheduler: func() framework.Scheduler { return &scheduler{configured: settings} },
-		Executor:  func() custom.Executor { return &host{app: a} },
+		Executor:  func() custom.Executor { return &worker{app: a} },
 		Adapters: map[actors.Kind]sdk.Adapter{
-			storeKind: {New: func(actors.Message) actors.Adapter { return storeAdapter{d.Store} }},
+			storeKind: {New: func(actors.Message) actors.Adapter { return storeAdapter{d.Store, make(chan func())} }},
 			serverKind: {
 				New: func(config actors.Message) actors.Adapter {
 					return &server{
@@ -124,7 +124,7 @@ func parentOf(config actors.Message) actors.PID {
 	return actors.MustParsePID(string(serverKind), config.(*wrapperspb.StringValue).Value)
 }
 
-// server connects the scheduler or a host to its Deployment: it sends the settings, and runs Serve and the watchdog.
+// server connects the scheduler or a worker to its Deployment: it sends the settings, and runs Serve and the watchdog.
 type server struct {
 	parent   actors.PID
 	settings *shards.Settings

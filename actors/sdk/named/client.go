@@ -37,7 +37,7 @@ type Client struct {
 	waiting map[uint64]chan *shards.Response
 }
 
-// NewClient returns a client on the node of a messenger. The contact is any host, or the scheduler.
+// NewClient returns a client on the node of a messenger. The contact is any worker, or the scheduler.
 func NewClient(messenger actors.Messenger, contact actors.PID) (_ *Client, err error) {
 	c := &Client{router: Router{Contact: contact, LastID: rand.Uint64()}, waiting: map[uint64]chan *shards.Response{}}
 	if c.messenger, err = messenger.Open("named-client-"+uuid.NewString(), clientAdapter{c}); err != nil {
@@ -54,8 +54,8 @@ func (c *Client) Close() {
 	c.messenger.Close()
 }
 
-// Ask sends a message, and returns the reply, which is nil if the actor gave none. It waits while the actor moves or its host is replaced,
-// for at most 30 seconds.
+// Ask sends a message, and returns the reply, which is nil if the actor gave none. It waits while the actor moves or its worker is
+// replaced, for at most 30 seconds.
 func (c *Client) Ask(ctx context.Context, to Address, msg actors.Message) (actors.Message, error) {
 	request, err := NewRequest(to, msg, time.Now())
 	if err = cmp.Or(err, ctx.Err()); err != nil {

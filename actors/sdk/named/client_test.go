@@ -17,13 +17,13 @@ import (
 	"github.com/troupe-project/troupe/messages/shards"
 )
 
-// silentHost has the only shard, and reports requests without responding.
-type silentHost chan struct{}
+// silentWorker has the only shard, and reports requests without responding.
+type silentWorker chan struct{}
 
-func (h silentHost) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
+func (h silentWorker) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	switch msg.(type) {
 	case *shards.GetTable:
-		messenger.Send(from, &shards.Table{Shards: 1, Leases: []*shards.Lease{{Host: messenger.Self().Text(), Shards: []uint32{0}}}})
+		messenger.Send(from, &shards.Table{Shards: 1, Leases: []*shards.Lease{{Worker: messenger.Self().Text(), Shards: []uint32{0}}}})
 	case *shards.Request:
 		h <- struct{}{}
 	}
@@ -32,7 +32,7 @@ func (h silentHost) Receive(messenger actors.Messenger, from actors.PID, msg act
 func TestErrorsSayWhetherARequestMayHaveBeenHandled(t *testing.T) {
 	node := live.NewNode(live.Config{Address: "127.0.0.1:0", Log: zerolog.Nop()})
 	defer node.Stop(context.Background())
-	client, err := named.NewClient(node.Messenger(), node.PID("host"))
+	client, err := named.NewClient(node.Messenger(), node.PID("worker"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +50,8 @@ func TestErrorsSayWhetherARequestMayHaveBeenHandled(t *testing.T) {
 	expect(t.Context(), named.Address{Kind: "cart", Name: strings.Repeat("a", 1025)}, &emptypb.Empty{}, named.ErrNotHandled, "invalid name")
 	expect(t.Context(), ann, wrapperspb.Bytes(make([]byte, 5<<20)), named.ErrNotHandled, "over the limit")
 
-	requests := make(silentHost)
-	host, err := node.Open("host", requests)
+	requests := make(silentWorker)
+	worker, err := node.Open("worker", requests)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestErrorsSayWhetherARequestMayHaveBeenHandled(t *testing.T) {
 		<-requests
 		cancel()
 		<-requests
-		host.Close()
+		worker.Close()
 	}()
 	expect(canceled, ann, &emptypb.Empty{}, named.ErrMaybeHandled, "context canceled")
 	expect(t.Context(), ann, &emptypb.Empty{}, named.ErrMaybeHandled, "connection lost")

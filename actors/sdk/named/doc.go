@@ -17,13 +17,13 @@
 //
 // The requests to a durable actor are linearizable, and each is handled at most once. No clock is involved in this:
 //
-//   - Names map to a fixed number of shards. A host, which is an executor, handles only the shards in its lease.
-//   - A host has one transaction with the Store at a time. The store applies it only if it has the lease with that owner and version.
-//   - The reply and the messages of a turn leave the host after a transaction that began after the turn. This also holds for a turn that
-//     has only read, since the process may have been paused until another host took the shard.
-//   - A host repeats a transaction until it knows the result. If the lease is gone by then, the host drops all its activations.
-//   - A Router repeats a request only after a host has confirmed that the request had no effect.
+//   - Names map to a fixed number of shards. A worker, which is an executor, handles only the shards in its lease.
+//   - A worker has one transaction with the Store at a time. The store applies it only if it has the lease with that owner and version.
+//   - The reply and the messages of a turn leave the worker after a transaction that began after the turn. This also holds for a turn that
+//     has only read, since the process may have been paused until another worker took the shard.
+//   - A worker repeats a transaction until it knows the result. If the lease is gone by then, the worker drops all its activations.
+//   - A Router repeats a request only after a worker has confirmed that the request had no effect.
 //
-// Each transaction returns all leases. From this table, each host computes which shards it should take or release. The scheduler only
-// keeps hosts running, and is the default store.
+// Each transaction returns all leases. From this table, each worker computes which shards it should take or release. The scheduler only
+// keeps workers running, and is the default store.
 package named

@@ -19,7 +19,7 @@ const (
 	second = int(time.Second / TickInterval)
 	// refreshTicks is the longest time between two queries for the table.
 	refreshTicks = second / 2
-	// requestTicks is the timeout of a request. It is longer than the replacement of a lost host.
+	// requestTicks is the timeout of a request. It is longer than the replacement of a lost worker.
 	requestTicks = 30 * second
 )
 
@@ -29,10 +29,10 @@ type Link interface {
 	Watch(pid actors.PID)
 }
 
-// Router sends requests directly to the hosts of their shards, and follows the shards when they move. It is plain data, so any actor can
+// Router sends requests directly to the workers of their shards, and follows the shards when they move. It is plain data, so any actor can
 // have one. Other code uses a Client.
 type Router struct {
-	// Contact is any host, or the scheduler.
+	// Contact is any worker, or the scheduler.
 	Contact actors.PID
 	// LastID is the ID of the last request. Begin with a random number.
 	LastID uint64
@@ -46,7 +46,7 @@ type Router struct {
 	stale bool
 }
 
-// peer is a watched host.
+// peer is a watched worker.
 type peer struct {
 	pid actors.PID
 	// connected means that it has responded during the watch. Only then does it get requests, so that few results are uncertain.
@@ -55,8 +55,8 @@ type peer struct {
 
 type call struct {
 	request *shards.Request
-	// host has the request; nil while it certainly has had no effect. reason is why a host has last refused it.
-	host   *peer
+	// worker has the request; nil while it certainly has had no effect. reason is why a worker has last refused it.
+	worker *peer
 	reason string
 	begun  int
 }
@@ -79,7 +79,7 @@ func (r *Router) Ask(link Link, request *shards.Request) {
 func (r *Router) dispatch(link Link, c *call) {
 	if len(r.owners) > 0 {
 		if owner := r.owners[receiverOf(c.request).shard(len(r.owners))]; owner != nil && owner.connected {
-			c.host = owner
+			c.worker = owner
 			link.Send(owner.pid, c.request)
 			return
 		}
@@ -92,9 +92,9 @@ func (r *Router) Receive(link Link, from actors.PID, msg actors.Message) []Resul
 	switch msg := msg.(type) {
 	case *shards.Response:
 		switch c := r.calls.Get(msg.Id); {
-		case c == nil || c.host == nil || c.host.pid != from:
+		case c == nil || c.worker == nil || c.worker.pid != from:
 		case msg.Outcome == shards.Response_RETRY:
-			c.host, c.reason, r.stale = nil, msg.Reason, true
+			c.worker, c.reason, r.stale = nil, msg.Reason, true
 		default:
 			r.calls.Delete(msg.Id)
 			return []Result{{c.request, msg}}
@@ -109,7 +109,7 @@ func (r *Router) Receive(link Link, from actors.PID, msg actors.Message) []Resul
 	return nil
 }
 
-// adopt uses a table, which may be older than the last one. That only delays requests, since a host refuses those for other shards.
+// adopt uses a table, which may be older than the last one. That only delays requests, since a worker refuses those for other shards.
 func (r *Router) adopt(link Link, from actors.PID, table *shards.Table) {
 	if sender := r.peer(from); sender != nil {
 		sender.connected = true
@@ -119,9 +119,9 @@ func (r *Router) adopt(link Link, from actors.PID, table *shards.Table) {
 	}
 	for _, lease := range table.Leases {
 		if lease.Leaving && len(lease.Shards) == 0 {
-			continue // Its host is about to exit.
+			continue // Its worker is about to exit.
 		}
-		pid, _ := actors.ParsePID(lease.Host)
+		pid, _ := actors.ParsePID(lease.Worker)
 		owner := r.peer(pid)
 		if owner == nil {
 			owner = &peer{pid: pid}
@@ -134,7 +134,7 @@ func (r *Router) adopt(link Link, from actors.PID, table *shards.Table) {
 		}
 	}
 	for c := range r.calls.Values() {
-		if c.host == nil {
+		if c.worker == nil {
 			r.dispatch(link, c)
 		}
 	}
@@ -153,14 +153,14 @@ func (r *Router) disconnect(text string) (results []Result) {
 	lost.connected = false
 	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return p == lost })
 	for id, c := range r.calls.All() {
-		if c.host == lost {
+		if c.worker == lost {
 			results = append(results, r.Cancel(id, "connection lost")...)
 		}
 	}
 	return results
 }
 
-// Tick ends the requests that have timed out, and queries the hosts for the table in turn.
+// Tick ends the requests that have timed out, and queries the workers for the table in turn.
 func (r *Router) Tick(link Link) (results []Result) {
 	for id, c := range r.calls.All() {
 		if r.ticks-c.begun < requestTicks {
@@ -189,10 +189,10 @@ func (r *Router) Cancel(id uint64, reason string) []Result {
 	}
 	r.calls.Delete(id)
 	response := &shards.Response{Id: id, Outcome: shards.Response_NOT_HANDLED}
-	if c.host == nil {
-		response.Reason = reason + ": " + cmp.Or(c.reason, "no reachable host has the shard")
+	if c.worker == nil {
+		response.Reason = reason + ": " + cmp.Or(c.reason, "no reachable worker has the shard")
 	} else {
-		response.Outcome, response.Reason = shards.Response_UNCERTAIN, reason+": no response from "+c.host.pid.Address
+		response.Outcome, response.Reason = shards.Response_UNCERTAIN, reason+": no response from "+c.worker.pid.Address
 	}
 	return []Result{{c.request, response}}
 }

@@ -22,19 +22,19 @@ import (
 
 // The keys of the stored entries begin with the number of their format. The others are those of the ledger.
 const (
-	hostPrefix = "1/host/"
+	workerPrefix = "1/worker/"
 	// externalKey exists if the app has run with its own store, and internalKey if it has run without.
 	externalKey, internalKey = "1/store/external", "1/store/scheduler"
 )
 
 const (
-	// gracePeriod is the time that a host has to hand its shards over.
+	// gracePeriod is the time that a worker has to hand its shards over.
 	gracePeriod = 30 * time.Second
-	// failurePause is the number of seconds without launches after a host has failed to start.
+	// failurePause is the number of seconds without launches after a worker has failed to start.
 	failurePause = 5
 )
 
-// scheduler keeps hosts running, replaces outdated ones, and is the default store.
+// scheduler keeps workers running, replaces outdated ones, and is the default store.
 type scheduler struct {
 	framework.HeldOffers
 	// configured is nil in a replay. Only Restored uses it; settings is the same value as a recorded message.
@@ -42,13 +42,15 @@ type scheduler struct {
 	settings   *shards.Settings
 	server     actors.PID
 
-	hosts  ordered.Map[string, *shards.Host] // by task
-	ledger ledger.Ledger
+	workers ordered.Map[string, *shards.Worker] // by task
+	ledger  ledger.Ledger
+	// unconfirmed contains the workers of an earlier run, until the master has reported their state.
+	unconfirmed ordered.Map[string, bool]
 	// pause is the number of seconds until the next launch.
 	pause      int
 	suppressed bool
 	symptoms
-	// subscribed means that this run has its framework's ID, without which it can't connect to the hosts.
+	// subscribed means that this run has its framework's ID, without which it can't connect to the workers.
 	subscribed bool
 }
 
@@ -60,13 +62,14 @@ func (p *scheduler) Restored(s *framework.Session, entries []*local.Entry) error
 				return errors.New("the app has run with another store, and its actors would lose their states; " +
 					"undo the change of the store, or run `troupe teardown` and use an empty state directory")
 			}
-		case strings.HasPrefix(entry.Key, hostPrefix):
-			host, err := typed.Unpack[*shards.Host](entry.Value)
+		case strings.HasPrefix(entry.Key, workerPrefix):
+			worker, err := typed.Unpack[*shards.Worker](entry.Value)
 			if err != nil {
 				return err
 			}
-			p.hosts.Set(host.TaskId, host)
-			s.Adopt(host.TaskId, &mesos.AgentID{Value: new(host.AgentId)})
+			p.workers.Set(worker.TaskId, worker)
+			p.unconfirmed.Set(worker.TaskId, true)
+			s.Adopt(worker.TaskId, &mesos.AgentID{Value: new(worker.AgentId)})
 		default:
 			if err := p.ledger.Restore(entry); err != nil {
 				return err
@@ -83,35 +86,39 @@ func storeKey(settings *shards.Settings) string {
 	return internalKey
 }
 
-func (p *scheduler) Started(s *framework.Session) { p.server = spawnServer(s) }
+func (p *scheduler) Started(s *framework.Session) {
+	p.server = spawnServer(s)
+	s.ReportNotReady(startingReason)
+}
 
 func (p *scheduler) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
 	p.subscribed, p.suppressed = true, false
-	for host := range p.hosts.Values() {
-		p.announce(s, host)
-		if host.Killed { // The kill of an earlier run may be lost.
-			s.Kill(host.TaskId)
+	for worker := range p.workers.Values() {
+		p.announce(s, worker)
+		if worker.Killed { // The kill of an earlier run may be lost.
+			s.Kill(worker.TaskId)
 		}
 	}
 }
 
-// Removed starts new hosts for the stored actors after the master has removed the framework.
+// Removed starts new workers for the stored actors after the master has removed the framework.
 func (p *scheduler) Removed(s *framework.Session) {
-	for id := range p.hosts.All() {
+	for id := range p.workers.All() {
 		p.remove(s, id)
 	}
 }
 
 func (p *scheduler) remove(s *framework.Session, id string) {
-	p.hosts.Delete(id)
-	s.Store(nil, []string{hostPrefix + id})
+	p.workers.Delete(id)
+	p.unconfirmed.Delete(id)
+	s.Store(nil, []string{workerPrefix + id})
 }
 
-// current returns the agents of the hosts with the current settings, and whether one of these hosts is ready.
+// current returns the agents of the workers with the current settings, and whether one of these workers is ready.
 func (p *scheduler) current() (agents []string, isReady bool) {
-	for host := range p.hosts.Values() {
-		if host.Revision == p.settings.GetRevision() && !host.Killed {
-			agents, isReady = append(agents, host.AgentId), isReady || host.Ready
+	for worker := range p.workers.Values() {
+		if worker.Revision == p.settings.GetRevision() && !worker.Killed {
+			agents, isReady = append(agents, worker.AgentId), isReady || worker.Ready
 		}
 	}
 	return agents, isReady
@@ -119,15 +126,15 @@ func (p *scheduler) current() (agents []string, isReady bool) {
 
 func (p *scheduler) Offers(s *framework.Session, offers []*mesos.Offer) {
 	p.Add(offers...)
-	for agents, _ := p.current(); len(agents) < int(p.settings.GetHosts()) && p.pause == 0; {
-		task := p.newTask("host-" + s.NewID())
+	for agents, _ := p.current(); len(agents) < int(p.settings.GetWorkers()) && p.pause == 0; {
+		task := p.newTask("worker-" + s.NewID())
 		offer := p.Place(task, func(offer *mesos.Offer) bool { return !slices.Contains(agents, offer.AgentId.GetValue()) })
 		if offer == nil {
 			break
 		}
-		host := &shards.Host{TaskId: task.TaskId.GetValue(), AgentId: offer.AgentId.GetValue(), Revision: p.settings.Revision}
-		agents = append(agents, host.AgentId)
-		p.store(s, host)
+		worker := &shards.Worker{TaskId: task.TaskId.GetValue(), AgentId: offer.AgentId.GetValue(), Revision: p.settings.Revision}
+		agents = append(agents, worker.AgentId)
+		p.store(s, worker)
 	}
 	p.Settle(s)
 }
@@ -140,38 +147,39 @@ func (p *scheduler) newTask(id string) *mesos.TaskInfo {
 	return task
 }
 
-func (p *scheduler) store(s *framework.Session, host *shards.Host) {
-	p.hosts.Set(host.TaskId, host)
-	s.StoreMessage(hostPrefix+host.TaskId, host)
+func (p *scheduler) store(s *framework.Session, worker *shards.Worker) {
+	p.workers.Set(worker.TaskId, worker)
+	s.StoreMessage(workerPrefix+worker.TaskId, worker)
 }
 
 func (p *scheduler) Update(s *framework.Session, status *mesos.TaskStatus) {
 	id := status.TaskId.GetValue()
-	switch host := p.hosts.Get(id); {
-	case host == nil:
+	switch worker := p.workers.Get(id); {
+	case worker == nil:
 		if !status.GetState().IsTerminal() {
 			s.Kill(id)
 		}
 	case status.GetState().IsTerminal():
-		if !host.Killed {
-			s.Log().Warn().Str("task", id).Stringer("state", status.GetState()).Str("reason", status.GetMessage()).Msg("a host has ended")
+		if !worker.Killed {
+			p.reportEnd(s, worker, status)
 		}
-		if !host.Ready {
+		if !worker.Ready {
 			p.pause = failurePause
 		}
 		p.remove(s, id)
 	default:
+		p.unconfirmed.Delete(id)
 		if pid := framework.ExecutorPID(status); !pid.IsZero() {
-			host.Pid = pid.Text()
+			worker.Pid = pid.Text()
 		}
-		host.Ready = host.Ready || status.GetState() == mesos.TaskState_TASK_RUNNING
-		p.store(s, host)
-		p.announce(s, host)
+		worker.Ready = worker.Ready || status.GetState() == mesos.TaskState_TASK_RUNNING
+		p.store(s, worker)
+		p.announce(s, worker)
 	}
 }
 
-func (p *scheduler) announce(s *framework.Session, host *shards.Host) {
-	if pid, _ := actors.ParsePID(host.Pid); p.subscribed && !pid.IsZero() && !p.settings.GetExternalStore() {
+func (p *scheduler) announce(s *framework.Session, worker *shards.Worker) {
+	if pid, _ := actors.ParsePID(worker.Pid); p.subscribed && !pid.IsZero() && !p.settings.GetExternalStore() {
 		s.Send(pid, &shards.StoreAvailable{})
 	}
 }
@@ -192,9 +200,9 @@ func (p *scheduler) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(result)
 	case *shards.GetTable:
 		table := &shards.Table{}
-		for host := range p.hosts.Values() {
-			if p.subscribed && host.Pid != "" && !host.Killed {
-				table.Leases = append(table.Leases, &shards.Lease{Host: host.Pid})
+		for worker := range p.workers.Values() {
+			if p.subscribed && worker.Pid != "" && !worker.Killed {
+				table.Leases = append(table.Leases, &shards.Lease{Worker: worker.Pid})
 			}
 		}
 		s.Reply(table)
@@ -208,11 +216,11 @@ func (p *scheduler) Receive(s *framework.Session, msg actors.Message) {
 func (p *scheduler) tick(s *framework.Session) {
 	p.ledger.Tick()
 	p.pause = max(0, p.pause-1)
-	for host := range p.hosts.Values() {
-		p.announce(s, host)
+	for worker := range p.workers.Values() {
+		p.announce(s, worker)
 	}
 	agents, isReady := p.current()
-	if hasEnough := len(agents) >= int(p.settings.Hosts); hasEnough != p.suppressed {
+	if hasEnough := len(agents) >= int(p.settings.Workers); hasEnough != p.suppressed {
 		if p.suppressed = hasEnough; hasEnough {
 			s.Suppress()
 		} else {
@@ -220,28 +228,29 @@ func (p *scheduler) tick(s *framework.Session) {
 		}
 	}
 	p.reportTroubles(s, len(agents) > 0)
-	p.stopOne(s, isReady, len(agents) > int(p.settings.Hosts))
+	p.reportReadiness(s)
+	p.stopOne(s, isReady, len(agents) > int(p.settings.Workers))
 	s.After(time.Second, &shards.TickDue{})
 }
 
-// stopOne kills an outdated host, or else a surplus one, unless another one is still handing its shards over. A host that serves stays
+// stopOne kills an outdated worker, or else a surplus one, unless another one is still handing its shards over. A worker that serves stays
 // until it has a successor.
 func (p *scheduler) stopOne(s *framework.Session, hasSuccessor, hasSurplus bool) {
-	var outdated, newest *shards.Host
-	for host := range p.hosts.Values() {
+	var outdated, newest *shards.Worker
+	for worker := range p.workers.Values() {
 		switch {
-		case host.Killed:
+		case worker.Killed:
 			return
-		case host.Ready && !hasSuccessor:
-		case host.Revision != p.settings.Revision:
-			outdated = host
+		case worker.Ready && !hasSuccessor:
+		case worker.Revision != p.settings.Revision:
+			outdated = worker
 		case hasSurplus:
-			newest = host
+			newest = worker
 		}
 	}
-	if host := cmp.Or(outdated, newest); host != nil {
-		host.Killed = true
-		p.store(s, host)
-		s.Kill(host.TaskId)
+	if worker := cmp.Or(outdated, newest); worker != nil {
+		worker.Killed = true
+		p.store(s, worker)
+		s.Kill(worker.TaskId)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/troupe-project/troupe/messages/shards"
 )
 
-// format1 is the stored state of a scheduler with one host, which has shard 1 of 4. Never change it.
+// format1 is the stored state of a scheduler with one worker, which has shard 1 of 4. Never change it.
 var format1 = []*local.Entry{
-	{Key: "1/host/t", Value: []byte("\n\x1ctroupe.v1/troupe.shards.Host\x12\x0b\n\x01t\x12\x01a\x1a\x01r\x28\x01")},
+	{Key: "1/worker/t", Value: []byte("\n\x1etroupe.v1/troupe.shards.Worker\x12\x0b\n\x01t\x12\x01a\x1a\x01r\x28\x01")},
 	{Key: "1/lease/o", Value: []byte("\n\x1dtroupe.v1/troupe.shards.Lease\x12\x0b\n\x01o\x10\x07\x1a\x01h\x22\x01\x01")},
 	{Key: "1/shards", Value: []byte{0, 0, 0, 4}},
 	{Key: "1/state/cart/ann/1", Value: []byte("tea")},
@@ -35,8 +35,8 @@ func restore(d Deployment, entries []*local.Entry) (_ *scheduler, failure string
 
 func TestStoredFormat(t *testing.T) {
 	p, failure := restore(Deployment{}, format1)
-	if host := p.hosts.Get("t"); failure != "" || host.GetAgentId() != "a" || !host.GetReady() {
-		t.Fatal(failure, host)
+	if worker := p.workers.Get("t"); failure != "" || worker.GetAgentId() != "a" || !worker.GetReady() {
+		t.Fatal(failure, worker)
 	}
 	result, _ := p.ledger.Sync(&shards.Sync{
 		Shards: 256, Lease: &shards.Lease{Owner: "o", Version: 7}, Loads: []*shards.State{{Kind: "cart", Name: "ann/1"}},

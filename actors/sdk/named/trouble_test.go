@@ -13,15 +13,17 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/shards"
 	"github.com/troupe-project/troupe/messages/typed"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 func TestSchedulerReportsTroubles(t *testing.T) {
 	p := &scheduler{subscribed: true}
 	runtime := actortest.New(storePID, framework.New(&local.FrameworkConfig{Info: &mesos.FrameworkInfo{}}, p))
 	runtime.Start()
-	runtime.Receive(p.server, &shards.Settings{Hosts: 1, Revision: "new"})
+	runtime.Receive(p.server, &shards.Settings{Workers: 1, Revision: "new"})
 	expectAfter := func(d time.Duration, want string) {
 		t.Helper()
 		runtime.Advance(d)
@@ -35,9 +37,9 @@ func TestSchedulerReportsTroubles(t *testing.T) {
 	}
 	expectAfter(5*time.Second, "")
 	expectAfter(10*time.Second, "don't run; no agent offers")
-	p.hosts.Set("a", &shards.Host{TaskId: "a", Revision: "former", Ready: true})
+	p.workers.Set("a", &shards.Worker{TaskId: "a", Revision: "former", Ready: true})
 	expectAfter(time.Second, "still run their former build")
-	p.hosts.Set("b", &shards.Host{TaskId: "b", Revision: "new"})
+	p.workers.Set("b", &shards.Worker{TaskId: "b", Revision: "new"})
 	expectAfter(time.Second, "")
 	p.FromExecutor(nil, nil, nil, &shards.Failure{Reason: "wrong password"})
 	expectAfter(time.Second, "can't use the store: wrong password")
@@ -46,10 +48,62 @@ func TestSchedulerReportsTroubles(t *testing.T) {
 	expectAfter(time.Second, "limit of 32 MB")
 }
 
-func TestHostComplainsWhileTheStoreFails(t *testing.T) {
-	h := &host{app: testApp}
+// A deployment waits until a worker of the new build serves and the former one has gone, and learns of each failure until then.
+func TestSchedulerReportsReadiness(t *testing.T) {
+	master := actors.PID{Name: "master", Address: "10.0.0.3:5050"}
+	p := &scheduler{}
+	config := &local.FrameworkConfig{Info: &mesos.FrameworkInfo{}, MasterPid: master.Text(), TaskId: "own"}
+	runtime := actortest.New(storePID, framework.New(config, p))
+	var reported *wire.SchedulerReadiness
+	confirmStores := func(effects actortest.Effects) actortest.Effects {
+		for _, stored := range actortest.SentOf[*local.EntriesStored](effects) {
+			effects = append(effects, runtime.Receive(storePID, stored)...)
+		}
+		return effects
+	}
+	expect := func(effects actortest.Effects, reason string, failures uint32) {
+		t.Helper()
+		for _, report := range actortest.SentOf[*wire.ReportTroubles](confirmStores(append(effects, runtime.Advance(time.Second)...))) {
+			reported = report.Readiness
+		}
+		if got := reported.GetReason(); reported == nil || !strings.Contains(got, reason) || reason == "" && got != "" {
+			t.Fatalf("got %v, expected the reason %q", reported, reason)
+		}
+		if reported.GetFailures() != failures {
+			t.Fatalf("got %v, expected %d failures", reported, failures)
+		}
+	}
+	update := func(id string, state mesos.TaskState) actortest.Effects {
+		update := &schedulerv1.Event_Update{Status: &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: &state}}
+		return runtime.Receive(master, &schedulerv1.Event{Type: schedulerv1.Event_UPDATE.Enum(), Update: update})
+	}
+	runtime.Start()
+	confirmStores(runtime.Receive(p.server, &shards.Settings{Workers: 2, Revision: "new"}))
+	p.workers.Set("restored", &shards.Worker{TaskId: "restored", Revision: "new", Ready: true})
+	p.unconfirmed.Set("restored", true)
+	expect(runtime.Receive(master, &schedulerv1.Event{
+		Type:       schedulerv1.Event_SUBSCRIBED.Enum(),
+		Subscribed: &schedulerv1.Event_Subscribed{FrameworkId: &mesos.FrameworkID{Value: new("f")}},
+	}), "are starting", 0)
+	expect(update("restored", mesos.TaskState_TASK_FAILED), "are starting", 0)
+
+	p.workers.Set("former", &shards.Worker{TaskId: "former", Revision: "former", Ready: true})
+	expect(runtime.Advance(roomPatience*time.Second), "no agent offers", 0)
+	for _, id := range []string{"lost", "failing", "working"} {
+		p.workers.Set(id, &shards.Worker{TaskId: id, Revision: "new"})
+	}
+	expect(update("lost", mesos.TaskState_TASK_LOST), "are starting", 0)
+	expect(update("failing", mesos.TaskState_TASK_FAILED), "are starting", 1)
+	p.FromExecutor(nil, nil, nil, &shards.Failure{Reason: "wrong password"})
+	expect(nil, "wrong password", 1)
+	expect(update("working", mesos.TaskState_TASK_RUNNING), "1 left", 1)
+	expect(update("former", mesos.TaskState_TASK_KILLED), "", 0)
+}
+
+func TestWorkerComplainsWhileTheStoreFails(t *testing.T) {
+	w := &worker{app: testApp}
 	config := &local.CustomExecutorConfig{FrameworkId: &mesos.FrameworkID{Value: new("f")}, ExecutorId: &mesos.ExecutorID{Value: new("e")}}
-	runtime := actortest.New(hostPID, custom.New(config, h))
+	runtime := actortest.New(workerPID, custom.New(config, w))
 	data, _ := typed.Pack(&shards.Settings{Shards: 4, ExternalStore: true})
 	task := &mesos.TaskInfo{Name: new("t"), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")}, Data: data}
 	runtime.Start()
@@ -65,12 +119,12 @@ func TestHostComplainsWhileTheStoreFails(t *testing.T) {
 					complaint = failure.Reason
 				}
 			}
-			if h.current != nil && storeError != "" {
-				runtime.Receive(h.store, &shards.Synced{Id: h.sent, Error: storeError})
-			} else if h.current != nil {
-				result, _ := store.Sync(h.current.request)
-				result.Id = h.sent
-				runtime.Receive(h.store, result)
+			if w.current != nil && storeError != "" {
+				runtime.Receive(w.store, &shards.Synced{Id: w.sent, Error: storeError})
+			} else if w.current != nil {
+				result, _ := store.Sync(w.current.request)
+				result.Id = w.sent
+				runtime.Receive(w.store, result)
 			}
 		}
 		return complaint

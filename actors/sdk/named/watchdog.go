@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 )
 
-// watchdog ends the process if the function of an actor doesn't return. Such a host has lost its lease and can't take another, but
+// watchdog ends the process if the function of an actor doesn't return. Such a worker has lost its lease and can't take another, but
 // the scheduler replaces it only after it has ended.
 type watchdog struct {
 	// running is the turn in progress, or nil.

@@ -17,11 +17,11 @@ import (
 	"github.com/troupe-project/troupe/messages/typed"
 )
 
-// lingerTicks is how long a host without shards still refuses requests before it exits. By then, all routers have a newer table.
+// lingerTicks is how long a worker without shards still refuses requests before it exits. By then, all routers have a newer table.
 const lingerTicks = 3 * second
 
-// host is the executor. It keeps its activations as plain data, so that an idle one costs no goroutine, mailbox or timer.
-type host struct {
+// worker is the executor. It keeps its activations as plain data, so that an idle one costs no goroutine, mailbox or timer.
+type worker struct {
 	app      App `image:"-"`
 	task     string
 	settings *shards.Settings
@@ -29,7 +29,7 @@ type host struct {
 	ticks    int
 
 	tenure
-	// owned contains the activations of each shard that the host serves.
+	// owned contains the activations of each shard that the worker serves.
 	owned map[uint32]map[Address]*activation
 	// counted contains the values of the node's counters.
 	counted struct{ shards, activations int }
@@ -39,7 +39,7 @@ type host struct {
 	asks     map[uint64]bool
 	hasAsked bool
 
-	// A leaving host releases all its remaining shards at the tick abandonAt, and exits at exitAt at the latest.
+	// A leaving worker releases all its remaining shards at the tick abandonAt, and exits at exitAt at the latest.
 	leaving           bool
 	abandonAt, exitAt int
 }
@@ -57,75 +57,75 @@ type output struct {
 	sends    []outgoing
 }
 
-func (h *host) Launch(s *custom.Session, task *mesos.TaskInfo) {
+func (w *worker) Launch(s *custom.Session, task *mesos.TaskInfo) {
 	settings, err := typed.Unpack[*shards.Settings](task.Data)
 	if err != nil {
 		s.Update(task.TaskId.GetValue(), mesos.TaskState_TASK_FAILED, "invalid settings: "+err.Error())
 		return
 	}
-	h.task, h.settings = task.TaskId.GetValue(), settings
-	h.router, h.asks = Router{Contact: s.Self(), LastID: actors.NewDice(s.NewID()).Uint64()}, map[uint64]bool{}
-	h.server = spawnServer(s)
+	w.task, w.settings = task.TaskId.GetValue(), settings
+	w.router, w.asks = Router{Contact: s.Self(), LastID: actors.NewDice(s.NewID()).Uint64()}, map[uint64]bool{}
+	w.server = spawnServer(s)
 	if settings.ExternalStore {
-		h.store = s.Spawn(string(storeKind), storeKind, &emptypb.Empty{})
+		w.store = s.Spawn(string(storeKind), storeKind, &emptypb.Empty{})
 	}
-	s.Update(h.task, mesos.TaskState_TASK_STARTING, "waiting for the store")
-	h.tick(s)
+	s.Update(w.task, mesos.TaskState_TASK_STARTING, "waiting for the store")
+	w.tick(s)
 }
 
 // Kill begins to hand the shards over.
-func (h *host) Kill(s *custom.Session, _ string, grace time.Duration) {
-	if !h.leaving {
+func (w *worker) Kill(s *custom.Session, _ string, grace time.Duration) {
+	if !w.leaving {
 		ticks := int(grace / TickInterval)
-		h.leaving, h.abandonAt, h.exitAt = true, h.ticks+ticks/2, h.ticks+ticks
-		s.Send(h.server, &shards.StopServing{})
-		h.sync(s)
+		w.leaving, w.abandonAt, w.exitAt = true, w.ticks+ticks/2, w.ticks+ticks
+		s.Send(w.server, &shards.StopServing{})
+		w.sync(s)
 	}
 }
 
-func (h *host) Receive(s *custom.Session, msg actors.Message) {
+func (w *worker) Receive(s *custom.Session, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *shards.Request:
-		h.request(s, incoming{s.Sender(), msg})
+		w.request(s, incoming{s.Sender(), msg})
 	case *shards.GetTable:
-		if h.isLeased() {
-			s.Reply(h.table)
+		if w.isLeased() {
+			s.Reply(w.table)
 		} else {
 			s.Reply(&shards.Table{}) // The last one may be outdated.
 		}
 	case *shards.Synced:
-		h.synced(s, msg)
+		w.synced(s, msg)
 	case *shards.SyncDue:
-		h.scheduled = false
-		h.sync(s)
+		w.scheduled = false
+		w.sync(s)
 	case *shards.ShardReleased:
-		h.renewalDue = true
-		h.sync(s)
+		w.renewalDue = true
+		w.sync(s)
 	case *shards.StoreAvailable:
-		h.storeAvailable(s)
+		w.storeAvailable(s)
 	case *shards.LapseDue:
-		h.lapsed = msg.Sync
+		w.lapsed = msg.Sync
 	case *shards.TickDue:
-		h.tick(s)
+		w.tick(s)
 	default:
-		h.forward(s, h.router.Receive(s, s.Sender(), msg))
+		w.forward(s, w.router.Receive(s, s.Sender(), msg))
 	}
 }
 
-func (h *host) request(s *custom.Session, in incoming) {
+func (w *worker) request(s *custom.Session, in incoming) {
 	address := receiverOf(in.request)
-	kind, known := h.app.Kinds[address.Kind]
-	activations := h.owned[address.shard(max(1, int(h.table.GetShards())))]
+	kind, known := w.app.Kinds[address.Kind]
+	activations := w.owned[address.shard(max(1, int(w.table.GetShards())))]
 	switch invalid := address.validate(); {
 	case activations == nil:
 		in.refuse(s, shards.Response_RETRY, movingReason)
 	case invalid != nil:
 		in.refuse(s, shards.Response_NOT_HANDLED, invalid.Error())
 	case !known:
-		in.refuse(s, shards.Response_NOT_HANDLED, fmt.Sprintf("the app %s has no kind %q", h.app.Name, address.Kind))
-	case kind.durable && !h.isLeased():
-		in.refuse(s, shards.Response_RETRY, "the host can't renew its lease: "+h.storeProblem())
-	case kind.durable && h.next.bytes > maxBatch:
+		in.refuse(s, shards.Response_NOT_HANDLED, fmt.Sprintf("the app %s has no kind %q", w.app.Name, address.Kind))
+	case kind.durable && !w.isLeased():
+		in.refuse(s, shards.Response_RETRY, "the worker can't renew its lease: "+w.storeProblem())
+	case kind.durable && w.next.bytes > maxBatch:
 		in.refuse(s, shards.Response_RETRY, "too many requests wait for the store")
 	default:
 		a, active := activations[address]
@@ -133,31 +133,31 @@ func (h *host) request(s *custom.Session, in incoming) {
 			a = &activation{address: address}
 			activations[address] = a
 		}
-		if a.used = h.ticks; a.waiting != nil || kind.durable && !active {
-			h.awaitLoad(s, a, in)
-		} else if err := h.handle(s, kind, a, in); err != nil {
+		if a.used = w.ticks; a.waiting != nil || kind.durable && !active {
+			w.awaitLoad(s, a, in)
+		} else if err := w.handle(s, kind, a, in); err != nil {
 			a.state = nil
 			in.refuse(s, shards.Response_NOT_HANDLED, err.Error())
 		}
 	}
 }
 
-const movingReason = "the shard is moving to another host"
+const movingReason = "the shard is moving to another worker"
 
 func (in incoming) refuse(s *custom.Session, outcome shards.Response_Outcome, reason string) {
 	s.Send(in.from, &shards.Response{Id: in.request.Id, Outcome: outcome, Reason: reason})
 }
 
-func (h *host) awaitLoad(s *custom.Session, a *activation, in incoming) {
+func (w *worker) awaitLoad(s *custom.Session, a *activation, in incoming) {
 	if a.waiting == nil {
-		h.next.loads = append(h.next.loads, a)
+		w.next.loads = append(w.next.loads, a)
 	}
 	a.waiting = append(a.waiting, in)
-	h.addToBatch(s, len(in.request.Name)+len(in.request.Body))
+	w.addToBatch(s, len(in.request.Name)+len(in.request.Body))
 }
 
 // handle runs one turn. It has no effect if it fails.
-func (h *host) handle(s *custom.Session, kind Kind, a *activation, in incoming) error {
+func (w *worker) handle(s *custom.Session, kind Kind, a *activation, in incoming) error {
 	c := &Context{request: in.request, log: s.Log()}
 	data, err := kind.turn(c, a)
 	if err != nil {
@@ -165,103 +165,103 @@ func (h *host) handle(s *custom.Session, kind Kind, a *activation, in incoming) 
 	}
 	out := output{in.from, &shards.Response{Id: in.request.Id, Body: c.reply}, c.sends}
 	if !kind.durable {
-		h.release(s, out)
+		w.release(s, out)
 		return nil
 	}
-	if h.full != "" && len(data) > len(a.data) {
-		return errors.New(h.full)
+	if w.full != "" && len(data) > len(a.data) {
+		return errors.New(w.full)
 	}
 	size := len(c.reply)
 	if !bytes.Equal(data, a.data) {
 		size += len(data) - len(a.data)
 		if !a.changed {
-			a.changed, h.next.writes = true, append(h.next.writes, a)
+			a.changed, w.next.writes = true, append(w.next.writes, a)
 			size += len(a.address.Name) + len(a.data)
 		}
 		a.data = data
 	}
-	h.next.outputs = append(h.next.outputs, out)
-	h.addToBatch(s, size)
+	w.next.outputs = append(w.next.outputs, out)
+	w.addToBatch(s, size)
 	return nil
 }
 
-func (h *host) release(s *custom.Session, out output) {
+func (w *worker) release(s *custom.Session, out output) {
 	s.Send(out.to, out.response)
 	for _, send := range out.sends {
-		h.route(s, send)
+		w.route(s, send)
 	}
 }
 
-func (h *host) route(s *custom.Session, send outgoing) {
-	h.hasAsked, send.request.Time = true, s.Now().UnixNano()
-	if h.router.Ask(s, send.request); send.wantsReply {
-		h.asks[send.request.Id] = true
+func (w *worker) route(s *custom.Session, send outgoing) {
+	w.hasAsked, send.request.Time = true, s.Now().UnixNano()
+	if w.router.Ask(s, send.request); send.wantsReply {
+		w.asks[send.request.Id] = true
 	}
 }
 
 // forward passes the results of requests to the actors that have asked.
-func (h *host) forward(s *custom.Session, results []Result) {
+func (w *worker) forward(s *custom.Session, results []Result) {
 	for _, result := range results {
 		request, response := result.Request, result.Response
 		handled := response.Outcome == shards.Response_HANDLED
-		if !h.asks[request.Id] {
+		if !w.asks[request.Id] {
 			if !handled {
 				s.Log().Warn().Stringer("to", receiverOf(request)).Str("reason", response.Reason).Msg("a message of a named actor may be lost")
 			}
 			continue
 		}
-		delete(h.asks, request.Id)
+		delete(w.asks, request.Id)
 		body := response.Body
 		if !handled { // These messages are always valid.
 			body, _ = typed.Pack(&shards.Failure{MaybeHandled: response.Outcome == shards.Response_UNCERTAIN, Reason: response.Reason})
 		} else if len(body) == 0 {
 			body, _ = typed.Pack(&emptypb.Empty{})
 		}
-		h.route(s, outgoing{request: &shards.Request{
+		w.route(s, outgoing{request: &shards.Request{
 			Kind: request.SenderKind, Name: request.SenderName, SenderKind: request.Kind, SenderName: request.Name, Body: body,
 		}})
 	}
 }
 
-func (h *host) tick(s *custom.Session) {
-	if h.leaving && h.ticks >= h.exitAt {
-		s.Update(h.task, mesos.TaskState_TASK_KILLED, "")
+func (w *worker) tick(s *custom.Session) {
+	if w.leaving && w.ticks >= w.exitAt {
+		s.Update(w.task, mesos.TaskState_TASK_KILLED, "")
 		return
 	}
-	isBusy := len(h.owned)+len(h.lease.GetShards())+h.router.calls.Len() > 0
-	if h.leaving && !isBusy {
-		h.exitAt = min(h.exitAt, h.ticks+lingerTicks)
+	isBusy := len(w.owned)+len(w.lease.GetShards())+w.router.calls.Len() > 0
+	if w.leaving && !isBusy {
+		w.exitAt = min(w.exitAt, w.ticks+lingerTicks)
 	}
-	if h.hasAsked {
-		h.forward(s, h.router.Tick(s))
+	if w.hasAsked {
+		w.forward(s, w.router.Tick(s))
 	}
-	if h.ticks%second == 0 {
-		h.renew(s)
-		h.count(s)
+	if w.ticks%second == 0 {
+		w.renew(s)
+		w.count(s)
 	}
-	h.repeatIfDue(s)
-	h.stopIdle()
-	h.ticks++
+	w.repeatIfDue(s)
+	w.stopIdle()
+	w.ticks++
 	s.After(TickInterval, &shards.TickDue{})
 }
 
 // stopIdle examines one shard in each tick, so that many activations cause no long pause.
-func (h *host) stopIdle() {
-	limit := h.ticks - int(cmp.Or(h.app.Idle, defaultIdle)/TickInterval)
-	maps.DeleteFunc(h.owned[uint32(h.ticks)%max(1, h.table.GetShards())], func(_ Address, a *activation) bool {
+func (w *worker) stopIdle() {
+	limit := w.ticks - int(cmp.Or(w.app.Idle, defaultIdle)/TickInterval)
+	maps.DeleteFunc(w.owned[uint32(w.ticks)%max(1, w.table.GetShards())], func(_ Address, a *activation) bool {
 		return a.used < limit && !a.changed && a.waiting == nil
 	})
 }
 
 // count keeps the node's counters at the current numbers, for `troupe actors`.
-func (h *host) count(s *custom.Session) {
+func (w *worker) count(s *custom.Session) {
 	activations := 0
-	for _, shard := range h.owned { // any order: this is a sum
+	for _, shard := range w.owned { // any order: this is a sum
 		activations += len(shard)
 	}
-	if h.counted.shards != len(h.owned) || h.counted.activations != activations {
-		s.Count("named/shards", int64(len(h.owned)-h.counted.shards))
-		s.Count("named/activations", int64(activations-h.counted.activations))
-		h.counted.shards, h.counted.activations = len(h.owned), activations
+	if w.counted.shards != len(w.owned) || w.counted.activations != activations {
+		s.Count("named/shards", int64(len(w.owned)-w.counted.shards))
+		s.Count("named/activations", int64(activations-w.counted.activations))
+		w.counted.shards, w.counted.activations = len(w.owned), activations
 	}
 }

@@ -48,12 +48,12 @@ var (
 	testApp = App{Name: "test", Shards: 4, Idle: time.Minute, Kinds: map[string]Kind{
 		"notes": Durable(notes), "scratch": InMemory(notes), "echo": InMemory(func(*Context, *emptypb.Empty, actors.Message) {}),
 	}}
-	hostPID   = actors.PID{Name: "executor", Address: "10.0.0.1:7000", Incarnation: 1}
+	workerPID = actors.PID{Name: "executor", Address: "10.0.0.1:7000", Incarnation: 1}
 	storePID  = actors.PID{Name: "framework", Address: "10.0.0.2:7000", Incarnation: 1}
 	clientPID = actors.PID{Name: "client", Address: "127.0.0.1:0", Incarnation: 1}
 )
 
-// rig is a host with a store. Transactions wait in syncs while stalled is set.
+// rig is a worker with a store. Transactions wait in syncs while stalled is set.
 type rig struct {
 	*testing.T
 	runtime   *actortest.Runtime
@@ -66,8 +66,8 @@ type rig struct {
 
 func newRig(t *testing.T, throughImages bool) *rig {
 	config := &local.CustomExecutorConfig{FrameworkId: &mesos.FrameworkID{Value: new("f")}, ExecutorId: &mesos.ExecutorID{Value: new("e")}}
-	create := func() actors.Actor { return custom.New(config, &host{app: testApp}) }
-	r := &rig{T: t, runtime: actortest.New(hostPID, create()), responses: map[uint64]*shards.Response{}}
+	create := func() actors.Actor { return custom.New(config, &worker{app: testApp}) }
+	r := &rig{T: t, runtime: actortest.New(workerPID, create()), responses: map[uint64]*shards.Response{}}
 	if throughImages {
 		r.runtime.ThroughImages(create)
 	}
@@ -86,8 +86,8 @@ func (r *rig) pass(effects actortest.Effects) {
 	for _, msg := range effects.SentTo(clientPID) {
 		r.responses[msg.(*shards.Response).Id] = msg.(*shards.Response)
 	}
-	for _, msg := range effects.SentTo(hostPID) {
-		r.deliver(hostPID, msg)
+	for _, msg := range effects.SentTo(workerPID) {
+		r.deliver(workerPID, msg)
 	}
 	for _, request := range actortest.SentOf[*shards.Sync](effects) {
 		if r.syncs = append(r.syncs, request); !r.stalled {
@@ -133,10 +133,10 @@ func (r *rig) expect(id uint64, want string) {
 	}
 }
 
-// expire lets another host remove the lease.
+// expire lets another worker remove the lease.
 func (r *rig) expire() {
 	for range 2 * LeaseTime / time.Second {
-		r.ledger.Sync(&shards.Sync{Lease: &shards.Lease{Owner: "other", Version: 1, Leaving: true, Host: "executor@10.0.0.3:7000"}})
+		r.ledger.Sync(&shards.Sync{Lease: &shards.Lease{Owner: "other", Version: 1, Leaving: true, Worker: "executor@10.0.0.3:7000"}})
 		r.ledger.Tick()
 	}
 }
@@ -161,6 +161,36 @@ func TestWritesAreCombinedAndRepliesWait(t *testing.T) {
 	r.expect(third, "a13")
 }
 
+func TestBusyWorkerGathersRequests(t *testing.T) {
+	r := newRig(t, true)
+	r.send("notes", "ann", "a")
+	r.stalled = true
+	sendSome := func(count int) {
+		for range count {
+			r.send("notes", "ann", "b")
+		}
+	}
+	// expectBegun confirms the current transaction, and checks whether the next one begins during an action.
+	expectBegun := func(want bool, action func()) {
+		t.Helper()
+		r.pass(r.runtime.Advance(10 * time.Millisecond))
+		last := r.lastSync()
+		r.answer(last)
+		if action(); (r.lastSync() != last) != want {
+			t.Fatalf("after transaction %d: expected a further one: %v", last.Id, want)
+		}
+	}
+	sendSome(1 + minGathered)
+	expectBegun(true, func() {}) // The confirmed one wasn't busy.
+	sendSome(1)
+	expectBegun(true, func() { sendSome(minGathered) })
+	expectBegun(true, func() { sendSome(1); r.pass(r.runtime.Advance(maxGathering)) })
+	sendSome(minGathered)
+	expectBegun(true, func() {})
+	sendSome(1)
+	expectBegun(false, func() { sendSome(minGathered - 1) })
+}
+
 func TestUncertainWriteIsRepeated(t *testing.T) {
 	r := newRig(t, true)
 	r.send("notes", "ann", "a")
@@ -181,7 +211,7 @@ func TestLostLease(t *testing.T) {
 	write, later := r.send("notes", "ann", "b"), r.send("notes", "ann", "c")
 	r.ledger.Sync(r.lastSync())
 	r.wait(LeaseTime - 2*time.Second)
-	r.expect(r.send("notes", "ann", "d"), "RETRY: the host can't renew its lease")
+	r.expect(r.send("notes", "ann", "d"), "RETRY: the worker can't renew its lease")
 	r.expect(r.send("scratch", "ann", "d"), "d")
 	r.expire()
 	r.stalled = false
@@ -191,11 +221,11 @@ func TestLostLease(t *testing.T) {
 	r.expect(r.send("notes", "ann", ""), "ab")
 }
 
-func TestPausedHostConfirmsNoRead(t *testing.T) {
+func TestPausedWorkerConfirmsNoRead(t *testing.T) {
 	r := newRig(t, true)
 	r.send("notes", "ann", "a")
 	r.expire()
-	r.expect(r.send("notes", "ann", ""), "RETRY: the host has lost its lease")
+	r.expect(r.send("notes", "ann", ""), "RETRY: the worker has lost its lease")
 }
 
 func TestFailedTurnHasNoEffect(t *testing.T) {
@@ -278,7 +308,7 @@ func TestMillionActivations(t *testing.T) {
 	}
 }
 
-// Hosts and clients of different builds must agree on these.
+// Workers and clients of different builds must agree on these.
 func TestShardsAreStable(t *testing.T) {
 	got := []uint32{Address{"cart", "ann"}.shard(256), Address{"cart", "bob"}.shard(256), Address{"user", "ann"}.shard(256)}
 	if fmt.Sprint(got) != "[95 253 234]" {
@@ -287,7 +317,7 @@ func TestShardsAreStable(t *testing.T) {
 }
 
 func TestStateCanBeAnImage(t *testing.T) {
-	executor := custom.New(&local.CustomExecutorConfig{}, &host{})
+	executor := custom.New(&local.CustomExecutorConfig{}, &worker{})
 	for _, state := range []actors.Actor{executor, framework.New(&local.FrameworkConfig{}, &scheduler{})} {
 		if err := image.Check(state); err != nil {
 			t.Error(err)

@@ -4,7 +4,7 @@
 //		nameddriver.Main(named.App{Name: "shop", Kinds: map[string]named.Kind{"cart": named.Durable(cart)}}, nameddriver.Options{})
 //	}
 //
-// The program is the scheduler, and starts itself again as each host. It runs on a machine with an agent, or as a Compose service with
+// The program is the scheduler, and starts itself again as each worker. It runs on a machine with an agent, or as a Compose service with
 // `x-troupe: {framework: true}` and a volume at /state.
 package nameddriver
 
@@ -32,16 +32,17 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/sdk/named"
 	"github.com/troupe-project/troupe/cmd/driver"
+	"github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 const (
-	// buildVariable is set for hosts. Its value is the digest of the program, so that a new build replaces them.
+	// buildVariable is set for workers. Its value is the digest of the program, so that a new build replaces them.
 	buildVariable = "TROUPE_NAMED_BUILD"
 	imageVariable = "TROUPE_FRAMEWORK_IMAGE"
-	// Hosts in containers have the name of the app with this suffix on the network, and listen on this port.
-	nameSuffix, hostPort = "-actors", ":7000"
-	// failoverTimeout is how long the hosts keep running without their scheduler.
+	// Workers in containers have the name of the app with this suffix on the network, and listen on this port.
+	nameSuffix, workerPort = "-actors", ":7000"
+	// failoverTimeout is how long the workers keep running without their scheduler.
 	failoverTimeout = 7 * 24 * time.Hour
 	shutdownTimeout = 3 * time.Second
 )
@@ -50,37 +51,37 @@ const (
 type Options struct {
 	// Store keeps the states. The default is the scheduler's own state, for up to 32 MB.
 	Store named.Store
-	// Task contains the resources, variables and files of a host, which doesn't inherit those of the scheduler. The default for Resources
+	// Task contains the resources, variables and files of a worker, which doesn't inherit those of the scheduler. The default for Resources
 	// is "cpus:0.1;mem:256". Main sets ID, Executor, Image, Command and NetworkName.
 	Task framework.Task
-	// Handler is served on the address of the flag --http: by the scheduler, and by each host that has its own container.
+	// Handler is served on the address of the flag --http: by the scheduler, and by each worker that has its own container.
 	Handler func(client *named.Client) http.Handler
 }
 
-// process is the scheduler or a host.
+// process is the scheduler or a worker.
 type process struct {
 	Options
 	app                             named.App
 	image                           string
-	hosts                           int
+	workers                         int
 	stateDir, httpAddress, traceDir string
 }
 
-// Main parses the command line, and runs the app until the process is terminated. It exits with status 1 after an error. The hosts keep
-// running without the scheduler, until `troupe teardown` or for a week.
+// Main parses the command line, and runs the app until the process is terminated. It exits with status 1 after an error. The workers keep
+// running without the scheduler for a week, unless its service is deleted or a user runs `troupe teardown`.
 func Main(app named.App, options Options) {
 	p := &process{Options: options, app: app, image: os.Getenv(imageVariable), stateDir: app.Name + "-state", httpAddress: "127.0.0.1:8080"}
 	if p.image != "" {
 		p.stateDir, p.httpAddress = "/state", ":8080"
 	}
-	flag.IntVar(&p.hosts, "hosts", 3, "maximum number of hosts, each on its own agent")
+	flag.IntVar(&p.workers, "workers", 3, "maximum number of workers, each on its own agent")
 	flag.StringVar(&p.stateDir, "state_dir", p.stateDir, "folder for the scheduler's state")
 	flag.StringVar(&p.httpAddress, "http", p.httpAddress, "address of the HTTP handler")
 	flag.StringVar(&p.traceDir, "trace", "", "folder for recordings, with a subfolder for each process")
 	flag.Parse()
 	run := p.runScheduler
 	if os.Getenv(buildVariable) != "" {
-		run = p.runHost
+		run = p.runWorker
 	}
 	err := app.Validate()
 	if err == nil {
@@ -92,10 +93,10 @@ func Main(app named.App, options Options) {
 	}
 }
 
-func (p *process) runHost() (err error) {
+func (p *process) runWorker() (err error) {
 	deployment, options := named.Deployment{Store: p.Store}, driver.ExecutorOptions{Recording: p.recording(os.Getenv("MESOS_EXECUTOR_ID"))}
 	if p.image != "" {
-		options.Listen = hostPort
+		options.Listen = workerPort
 		if deployment.Serve, _, err = p.listen(); err != nil {
 			return err
 		}
@@ -104,8 +105,8 @@ func (p *process) runHost() (err error) {
 }
 
 func (p *process) runScheduler() error {
-	if p.hosts < 1 {
-		return fmt.Errorf("invalid --hosts=%d: expected at least 1", p.hosts)
+	if p.workers < 1 {
+		return fmt.Errorf("invalid --workers=%d: expected at least 1", p.workers)
 	}
 	if p.image != "" && !isOnVolume(p.stateDir) {
 		return fmt.Errorf("the state in %s would be lost with the container; mount a volume there", p.stateDir)
@@ -127,7 +128,7 @@ func (p *process) runScheduler() error {
 		cancel()
 	})
 	info := &mesos.FrameworkInfo{Name: &p.app.Name, FailoverTimeout: new(failoverTimeout.Seconds()), Checkpoint: new(true)}
-	program := p.app.Program(named.Deployment{Task: task, Hosts: p.hosts, Store: p.Store, Serve: serve})
+	program := p.app.Program(named.Deployment{Task: task, Workers: p.workers, Store: p.Store, Serve: serve})
 	_, err = driver.RunProgram(ctx, driver.Options{Info: info, StateDir: p.stateDir, Recording: p.recording("scheduler")}, program)
 	if errors.Is(err, context.Canceled) {
 		return nil
@@ -152,7 +153,7 @@ func (p *process) recording(name string) driver.Recording {
 	return driver.Recording{Dir: filepath.Join(p.traceDir, name)}
 }
 
-// task returns the template of a host, which is this program with its arguments.
+// task returns the template of a worker, which is this program with its arguments.
 func (p *process) task() (*mesos.TaskInfo, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -163,7 +164,7 @@ func (p *process) task() (*mesos.TaskInfo, error) {
 		return nil, err
 	}
 	task := p.Task
-	task.ID, task.Executor, task.Image, task.Command, task.NetworkName = p.app.Name, "host", p.image, "", ""
+	task.ID, task.Executor, task.Image, task.Command, task.NetworkName = p.app.Name, "worker", p.image, "", ""
 	task.Resources, task.Env = cmp.Or(task.Resources, "cpus:0.1;mem:256"), map[string]string{buildVariable: build, imageVariable: p.image}
 	maps.Copy(task.Env, p.Task.Env)
 	if p.image == "" {
@@ -173,6 +174,11 @@ func (p *process) task() (*mesos.TaskInfo, error) {
 	}
 	task.NetworkName = p.app.Name + nameSuffix
 	info := task.Info()
+	if key := os.Getenv("MARATHON_APP_LABEL_" + marathon.SecretsLabel); key != "" {
+		// Workers get the same values of secrets as the service, whose revision is committed only after they are ready.
+		label := &mesos.Label{Key: new(marathon.SecretsLabel), Value: &key}
+		info.Labels = &mesos.Labels{Labels: append(info.GetLabels().GetLabels(), label)}
+	}
 	info.Executor.Command.Arguments = os.Args[1:]
 	info.Executor.Container.Docker.Parameters = []*mesos.Parameter{{Key: new("entrypoint"), Value: &self}}
 	return info, nil
@@ -218,7 +224,7 @@ func Connect(app string) (client *named.Client, disconnect func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if client, err = named.NewClient(messenger, actors.PID{Name: "executor", Address: app + nameSuffix + hostPort}); err != nil {
+	if client, err = named.NewClient(messenger, actors.PID{Name: "executor", Address: app + nameSuffix + workerPort}); err != nil {
 		closeNode()
 		return nil, nil, err
 	}

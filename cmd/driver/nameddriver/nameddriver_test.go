@@ -104,7 +104,7 @@ func TestUpdateKeepsStatesAndFailsNoRequest(t *testing.T) {
 }
 
 func TestRefusesInvalidSettings(t *testing.T) {
-	for argument, want := range map[string]string{"--hosts=0": "expected at least 1", "--state_dir=/no-volume": "mount a volume there"} {
+	for argument, want := range map[string]string{"--workers=0": "expected at least 1", "--state_dir=/no-volume": "mount a volume there"} {
 		command := program(t, argument)
 		command.Env = []string{buildVariable + "=any", "TROUPE_FRAMEWORK_IMAGE=counters:1"}
 		if output, err := command.CombinedOutput(); err == nil || !strings.Contains(string(output), want) {

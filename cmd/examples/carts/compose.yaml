@@ -6,6 +6,7 @@ services:
     environment:
       DATABASE_URL: postgres://postgres@db/postgres
       PASSWORD_SECRET: shop/password
+    secrets: [password]
     volumes: [state:/state]
     x-troupe: {framework: true}
   web:

@@ -14,8 +14,8 @@ const (
 	longestFault = 40 * time.Second
 )
 
-// faults contains functions that start a fault on a host, and return the one that ends it.
-var faults = []func(w *world, host *simulation.Node) (end func()){
+// faults contains functions that start a fault on a worker, and return the one that ends it.
+var faults = []func(w *world, worker *simulation.Node) (end func()){
 	pause, suspend, isolate, cutFromStore, fillMailboxes, shiftClock, speedUpStoreClock, crashStore, powerOff, drain, update,
 }
 
@@ -25,8 +25,8 @@ func (w *world) nextFault() {
 		if left <= 0 {
 			return
 		}
-		if hosts := w.hosts(); len(hosts) > 0 {
-			end := faults[w.dice.Intn(len(faults))](w, hosts[w.dice.Intn(len(hosts))])
+		if workers := w.workers(); len(workers) > 0 {
+			end := faults[w.dice.Intn(len(faults))](w, workers[w.dice.Intn(len(workers))])
 			w.World.After(min(w.upTo(longestFault), left), end)
 		}
 		w.nextFault()
@@ -37,20 +37,20 @@ func (w *world) upTo(limit time.Duration) time.Duration {
 	return time.Duration(w.dice.Float64() * float64(limit))
 }
 
-func pause(_ *world, host *simulation.Node) func() {
-	host.Freeze()
-	return host.Thaw
+func pause(_ *world, worker *simulation.Node) func() {
+	worker.Freeze()
+	return worker.Thaw
 }
 
-// suspend is the pause of a virtual machine, whose timers stand still: much more time passes in the database than the host notices.
-func suspend(w *world, host *simulation.Node) func() {
-	thaw, slowDown := pause(w, host), speedUpStoreClock(w, host)
+// suspend is the pause of a virtual machine, whose timers stand still: much more time passes in the database than the worker notices.
+func suspend(w *world, worker *simulation.Node) func() {
+	thaw, slowDown := pause(w, worker), speedUpStoreClock(w, worker)
 	w.World.After(5*time.Second, func() { thaw(); slowDown() })
 	return func() {}
 }
 
-func isolate(_ *world, host *simulation.Node) func() {
-	links := host.Links()
+func isolate(_ *world, worker *simulation.Node) func() {
+	links := worker.Links()
 	for _, link := range links {
 		link.Part()
 	}
@@ -61,9 +61,9 @@ func isolate(_ *world, host *simulation.Node) func() {
 	}
 }
 
-// cutFromStore blocks either the requests or their results. Clients still reach the host.
-func cutFromStore(w *world, host *simulation.Node) func() {
-	link := w.World.Link(host, w.store())
+// cutFromStore blocks either the requests or their results. Clients still reach the worker.
+func cutFromStore(w *world, worker *simulation.Node) func() {
+	link := w.World.Link(worker, w.store())
 	if w.dice.Intn(2) == 0 {
 		link = link.Reverse()
 	}
@@ -79,14 +79,14 @@ func (w *world) store() *simulation.Node {
 }
 
 // fillMailboxes drops single messages on open connections, as full mailboxes do. Transactions also overtake each other.
-func fillMailboxes(w *world, host *simulation.Node) func() {
-	links := []simulation.Link{w.World.Link(host, w.store())}
+func fillMailboxes(w *world, worker *simulation.Node) func() {
+	links := []simulation.Link{w.World.Link(worker, w.store())}
 	links[0].SetWeather(simulation.Weather{Lose: 0.2})
 	if w.store() == w.database {
 		links[0].SetWeather(simulation.Weather{Lose: 0.2, Reorder: 0.3, Jitter: 500 * time.Millisecond})
 	}
 	for _, client := range w.clients {
-		links = append(links, w.World.Link(host, client))
+		links = append(links, w.World.Link(worker, client))
 		links[len(links)-1].SetWeather(simulation.Weather{Lose: 0.02})
 	}
 	return func() {
@@ -96,12 +96,12 @@ func fillMailboxes(w *world, host *simulation.Node) func() {
 	}
 }
 
-func shiftClock(w *world, host *simulation.Node) func() {
-	host.SetClock(w.upTo(2*time.Hour) - time.Hour)
-	return func() { host.SetClock(0) }
+func shiftClock(w *world, worker *simulation.Node) func() {
+	worker.SetClock(w.upTo(2*time.Hour) - time.Hour)
+	return func() { worker.SetClock(0) }
 }
 
-// speedUpStoreClock lets the leases in the database expire while their hosts still trust them.
+// speedUpStoreClock lets the leases in the database expire while their workers still trust them.
 func speedUpStoreClock(w *world, _ *simulation.Node) func() {
 	ended, interval := false, 10*time.Millisecond+w.upTo(200*time.Millisecond)
 	var tick func()

@@ -21,7 +21,7 @@ import (
 // checkTimeout limits Porcupine's search for one actor.
 const checkTimeout = time.Minute
 
-// history records requests at the hosts, so it includes those between actors. An operation lasts from the arrival of its request to the
+// history records requests at the workers, so it includes those between actors. An operation lasts from the arrival of its request to the
 // departure of its response. That is within the interval that its client sees, so the check is stricter than one at the clients.
 type history struct {
 	app        named.App
@@ -37,10 +37,10 @@ type requestID struct {
 	id     uint64
 }
 
-// operation is a request that its host hasn't refused.
+// operation is a request that its worker hasn't refused.
 type operation struct {
 	request *shards.Request
-	// response is nil unless the host has confirmed the request.
+	// response is nil unless the worker has confirmed the request.
 	response   *shards.Response
 	begin, end int64
 }
@@ -51,15 +51,15 @@ func (h *history) Record(life actors.Life) actors.Tape {
 	if life.Self.Name != executorName {
 		return actors.Silence{}
 	}
-	return hostTape{history: h}
+	return workerTape{history: h}
 }
 
-type hostTape struct {
+type workerTape struct {
 	actors.Silence
 	*history
 }
 
-func (t hostTape) Received(from actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
+func (t workerTape) Received(from actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
 	if request, ok := msg.(*shards.Request); ok {
 		id := requestID{from, request.Id}
 		if t.operations.Has(id) || t.denied[id] {
@@ -70,7 +70,7 @@ func (t hostTape) Received(from actors.PID, _ actors.Timer, _ time.Time, msg act
 	}
 }
 
-func (t hostTape) Sent(to actors.PID, msg actors.Message) {
+func (t workerTape) Sent(to actors.PID, msg actors.Message) {
 	response, ok := msg.(*shards.Response)
 	if !ok {
 		return
@@ -90,7 +90,7 @@ func (t hostTape) Sent(to actors.PID, msg actors.Message) {
 func (h *history) deny(router actors.PID, id uint64) {
 	h.denied[requestID{router, id}] = true
 	if op := h.operations.Get(requestID{router, id}); op != nil {
-		h.fail("the client got ErrNotHandled for %s, which a host has accepted", describe(op.request))
+		h.fail("the client got ErrNotHandled for %s, which a worker has accepted", describe(op.request))
 	}
 }
 

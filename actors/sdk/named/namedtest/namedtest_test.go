@@ -85,42 +85,42 @@ func forBothStores(t *testing.T, test func(t *testing.T, seed uint64)) {
 func TestHandoversFailNoRequest(t *testing.T) {
 	hosttest.Long(t)
 	for name, test := range map[string]struct {
-		agents, hostsAfter, kept int
-		change                   func(w *world)
+		agents, workersAfter, kept int
+		change                     func(w *world)
 	}{
 		"drain":              {3, 2, 2, func(w *world) { w.Drain("agent-0", time.Hour) }},
 		"new image":          {3, 3, 0, func(w *world) { update(w, nil) }},
 		"new image on one":   {1, 1, 0, func(w *world) { update(w, nil) }},
-		"more hosts":         {5, 5, 3, func(w *world) { w.deployment.Hosts = 5; w.scheduler.Restart() }},
-		"fewer hosts":        {3, 1, 1, func(w *world) { w.deployment.Hosts = 1; w.scheduler.Restart() }},
+		"more workers":       {5, 5, 3, func(w *world) { w.deployment.Workers = 5; w.scheduler.Restart() }},
+		"fewer workers":      {3, 1, 1, func(w *world) { w.deployment.Workers = 1; w.scheduler.Restart() }},
 		"scheduler restarts": {3, 3, 3, func(w *world) { w.scheduler.Crash(); w.World.After(20*time.Second, w.scheduler.Restart) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			forBothStores(t, func(t *testing.T, seed uint64) {
 				w := create(t, app, withoutFaults(seed, test.agents))
 				var before []*simulation.Node
-				w.World.After(30*time.Second, func() { before = w.hosts(); test.change(w) })
+				w.World.After(30*time.Second, func() { before = w.workers(); test.change(w) })
 				if err := w.run(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 				kept := slices.DeleteFunc(before, func(n *simulation.Node) bool { return !n.Running() })
-				if len(w.hosts()) != test.hostsAfter || len(kept) != test.kept {
-					t.Errorf("%d hosts, %d of them from before; expected %d and %d", len(w.hosts()), len(kept), test.hostsAfter, test.kept)
+				if len(w.workers()) != test.workersAfter || len(kept) != test.kept {
+					t.Errorf("%d workers, %d of them from before; expected %d and %d", len(w.workers()), len(kept), test.workersAfter, test.kept)
 				}
 				total := int64(0)
-				for _, host := range w.hosts() {
-					total += host.Counters()["named/shards"]
+				for _, worker := range w.workers() {
+					total += worker.Counters()["named/shards"]
 				}
 				if total != shardCount {
-					t.Errorf("the hosts have %d shards, expected %d", total, shardCount)
+					t.Errorf("the workers have %d shards, expected %d", total, shardCount)
 				}
 			})
 		})
 	}
 }
 
-// The hosts of the second build never reach the store, and occupy the room that those of the third build need.
-func TestBrokenBuildReplacesNoHost(t *testing.T) {
+// The workers of the second build never reach the store, and occupy the room that those of the third build need.
+func TestBrokenBuildReplacesNoWorker(t *testing.T) {
 	w := create(t, app, withoutFaults(1, 2))
 	deploy := func(connection func() actors.Actor) {
 		w.build()
@@ -130,20 +130,20 @@ func TestBrokenBuildReplacesNoHost(t *testing.T) {
 	var first, second []*simulation.Node
 	working := w.connection
 	w.World.After(10*time.Second, func() {
-		first = w.hosts()
+		first = w.workers()
 		deploy(func() actors.Actor { return deaf{} })
 	})
 	w.World.After(40*time.Second, func() {
-		if second = w.hosts(); len(second) != 4 || !slices.Equal(first, second[:2]) {
-			t.Errorf("%d hosts; expected the two former ones and two new ones", len(second))
+		if second = w.workers(); len(second) != 4 || !slices.Equal(first, second[:2]) {
+			t.Errorf("%d workers; expected the two former ones and two new ones", len(second))
 		}
 		deploy(working)
 	})
 	if err := w.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if len(w.hosts()) != 2 || slices.ContainsFunc(second, (*simulation.Node).Running) {
-		t.Errorf("%d hosts; expected only two of the third build", len(w.hosts()))
+	if len(w.workers()) != 2 || slices.ContainsFunc(second, (*simulation.Node).Running) {
+		t.Errorf("%d workers; expected only two of the third build", len(w.workers()))
 	}
 }
 
@@ -152,16 +152,16 @@ type deaf struct{}
 func (deaf) Receive(actors.Context, actors.Message) {}
 
 // Every request succeeds that begins 15 seconds after the loss, and is confirmed before the run ends 20 seconds after it.
-func TestLostHost(t *testing.T) {
+func TestLostWorker(t *testing.T) {
 	forBothStores(t, func(t *testing.T, seed uint64) {
 		const loss = 20 * time.Second
 		w := create(t, app, cluster.Options{Seed: seed, Masters: 1, Agents: 3, Storm: loss + 20*time.Second})
 		w.reliableFrom = loss + 15*time.Second
 		w.World.After(loss, func() {
-			if w.hosts()[0].Counters()["named/shards"] == 0 {
-				t.Error("the host has no shards")
+			if w.workers()[0].Counters()["named/shards"] == 0 {
+				t.Error("the worker has no shards")
 			}
-			w.hosts()[0].PowerOff()
+			w.workers()[0].PowerOff()
 			if w.deployment.Store != nil { // The database is enough.
 				w.scheduler.Crash()
 				w.Leader().Crash()

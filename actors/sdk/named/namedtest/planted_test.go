@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/shards"
 )
 
-// The bugs are planted between a host and the database, so that the product needs no switches for them.
+// The bugs are planted between a worker and the database, so that the product needs no switches for them.
 
 // hasty confirms some transactions itself, with the last table, and also passes them on. Their real results are then ignored.
 type hasty struct {
@@ -40,7 +40,7 @@ func (h *hasty) Receive(ctx actors.Context, msg actors.Message) {
 	h.connection.Receive(ctx, msg)
 }
 
-// unfenced gives a host whose lease was removed the same shards under a new one, whoever has them now, and stores its writes.
+// unfenced gives a worker whose lease was removed the same shards under a new one, whoever has them now, and stores its writes.
 type unfenced struct {
 	connection
 	*world
@@ -54,17 +54,17 @@ func (u *unfenced) Receive(ctx actors.Context, msg actors.Message) {
 	case *shards.Synced:
 		if msg.Lost && msg.Id == u.request.Id {
 			forced := proto.CloneOf(u.request)
-			forced.Lease = &shards.Lease{Owner: ctx.NewID(), Version: 1, Host: u.request.Lease.Host, Leaving: true}
+			forced.Lease = &shards.Lease{Owner: ctx.NewID(), Version: 1, Worker: u.request.Lease.Worker, Leaving: true}
 			result, _ := u.stored.Sync(forced)
 			result.Table.Leases = append(result.Table.Leases, u.request.Lease)
-			ctx.Send(u.host, result)
+			ctx.Send(u.worker, result)
 			return
 		}
 	}
 	u.connection.Receive(ctx, msg)
 }
 
-// mostlyReads lets a host begin with a transaction without writes after its pause.
+// mostlyReads lets a worker begin with a transaction without writes after its pause.
 func mostlyReads(dice *actors.Dice) (named.Address, actors.Message) {
 	to := named.Address{Kind: "digest", Name: fmt.Sprint(dice.Intn(6))}
 	if dice.Intn(4) == 0 {

@@ -24,7 +24,7 @@ const (
 	clientCount = 3
 	// A client's requests are limited, because Porcupine's effort grows exponentially with concurrent ones.
 	openRequests    = 8
-	hostCommand     = "named-host"
+	workerCommand   = "named-worker"
 	databaseAddress = "10.220.0.1:5432"
 )
 
@@ -43,7 +43,7 @@ type world struct {
 	database   *simulation.Node
 	// stored is the disk of the database.
 	stored ledger.Ledger
-	// connection replaces the adapter of a host's store.
+	// connection replaces the adapter of a worker's store.
 	connection func() actors.Actor
 
 	// reliableFrom is the time from which requests must succeed, and reliable counts those that did.
@@ -69,7 +69,7 @@ func newWorld(app named.App, options Options, clusterOptions cluster.Options) (_
 	w.database.Boot(func(n *simulation.Node) { n.Spawn("database", "database", nil) })
 
 	program := w.program()
-	executors.AddProgram(w.World, hostCommand, program, nil)
+	executors.AddProgram(w.World, workerCommand, program, nil)
 	w.scheduler = w.AddProgram(&mesos.FrameworkInfo{Name: &app.Name, FailoverTimeout: new(3600.0), Checkpoint: new(true)}, program)
 	for range clientCount {
 		node := w.AddClient(w.scheduler, map[actors.Kind]actors.Spec{
@@ -81,11 +81,12 @@ func newWorld(app named.App, options Options, clusterOptions cluster.Options) (_
 	return w, nil
 }
 
-// build changes the task of the hosts, like a new image. It takes effect when the scheduler restarts.
+// build changes the task of the workers, like a new image. It takes effect when the scheduler restarts.
 func (w *world) build() {
 	w.builds++
 	w.deployment.Task = framework.Task{
-		ID: "host", Executor: "host", Resources: "cpus:0.1;mem:64", Command: hostCommand, Env: map[string]string{"BUILD": fmt.Sprint(w.builds)},
+		ID: "worker", Executor: "worker", Resources: "cpus:0.1;mem:64", Command: workerCommand,
+		Env: map[string]string{"BUILD": fmt.Sprint(w.builds)},
 	}.Info()
 }
 
@@ -115,8 +116,8 @@ func (w *world) run(ctx context.Context) error {
 	return nil
 }
 
-// hosts returns the nodes of the running executors.
-func (w *world) hosts() (nodes []*simulation.Node) {
+// workers returns the nodes of the running executors.
+func (w *world) workers() (nodes []*simulation.Node) {
 	for _, node := range w.World.Nodes() {
 		if node.Actor(executorName) != nil {
 			nodes = append(nodes, node)
@@ -141,16 +142,16 @@ func (d database) Receive(ctx actors.Context, msg actors.Message) {
 	}
 }
 
-// connection passes messages between a host and the database.
-type connection struct{ host actors.PID }
+// connection passes messages between a worker and the database.
+type connection struct{ worker actors.PID }
 
 func (c *connection) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg.(type) {
 	case *shards.Sync:
-		c.host = ctx.Sender()
+		c.worker = ctx.Sender()
 		ctx.Send(actors.PID{Name: "database", Address: databaseAddress}, msg)
 	case *shards.Synced:
-		ctx.Send(c.host, msg)
+		ctx.Send(c.worker, msg)
 	}
 }
 

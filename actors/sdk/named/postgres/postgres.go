@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/troupe-project/troupe/actors/sdk/named"
@@ -32,11 +33,11 @@ var schema string
 const (
 	create = `insert into "app".leases values ($1, 0, '', false, '{}', now()) on conflict do nothing`
 
-	// change or renew locks the caller's lease before any other row, which prevents deadlocks. change is the large statement, so a host
+	// change or renew locks the caller's lease before any other row, which prevents deadlocks. change is the large statement, so a worker
 	// that freezes while sending it holds no lock yet. It sets the shards to null if assign must compute them.
 	change = `
 with changed as (
-	update "app".leases set version = $2, host = $3, leaving = $4, renewed = now(), shards = case when $8 then shards end
+	update "app".leases set version = $2, worker = $3, leaving = $4, renewed = now(), shards = case when $8 then shards end
 	where owner = $1 and version = $2::bigint - 1 returning 1
 )
 insert into "app".states select given.* from changed, unnest($5::text[], $6::bytea[], $7::bytea[]) as given
@@ -59,33 +60,36 @@ with recorded as (insert into "app".settings (shards) values ($3) on conflict do
 delete from "app".leases where owner in (
 	select owner from "app".leases where owner <> $1 and renewed < now() - $2::interval for update skip locked)`
 
-	// One host at a time runs assign.
+	// One worker at a time runs assign.
 	lockShards = `select from "app".settings for update`
 	assign     = `
 update "app".leases set shards = array(select unnest($2::int[]) except select unnest(shards) from "app".leases where owner <> $1 order by 1)
 where owner = $1 and shards is null`
 
-	readTable = `select settings.shards, owner, version, host, leaving, leases.shards from "app".settings, "app".leases`
+	readTable = `select settings.shards, owner, version, worker, leaving, leases.shards from "app".settings, "app".leases`
 	load      = `
 select (select data from "app".states where (kind, name) = (given.kind, given.name))
 from unnest($1::text[], $2::bytea[]) with ordinality as given (kind, name, position) order by position`
 )
 
-// upkeepInterval is how often a busy host looks for expired leases. Each statement costs PostgreSQL about as much as ten writes.
-const upkeepInterval = 250 * time.Millisecond
+// upkeepInterval is how often a busy worker looks for expired leases and reads the table. Each statement costs about as much as ten writes.
+const upkeepInterval = 100 * time.Millisecond
 
 // Store implements named.Store.
 type Store struct {
 	pool *pgxpool.Pool
 	// inSchema adapts a statement to the program.
 	inSchema *strings.Replacer
+	// change is the adapted text of the most frequent statement.
+	change string
 	// previous is nil during a call and after a failed one, so that a repetition omits no statement.
 	previous atomic.Pointer[outcome]
 }
 
-// outcome is the lease after a successful call, and the time of the last upkeep. A version of a lease never changes.
+// outcome is the lease and the table after a successful call, and the time of the last upkeep. A version of a lease never changes.
 type outcome struct {
 	lease  *shards.Lease
+	table  *shards.Table
 	upkeep time.Time
 }
 
@@ -93,6 +97,13 @@ type outcome struct {
 func (o *outcome) keepsShards(wanted *shards.Lease) bool {
 	return o != nil && o.lease.Owner == wanted.Owner && wanted.Version-o.lease.Version <= 1 && slices.Equal(o.lease.Shards, wanted.Shards)
 }
+
+// needsNoUpkeep reports whether a request renews the lease by its writes, soon after an upkeep.
+func (o *outcome) needsNoUpkeep(request *shards.Sync) bool {
+	return len(request.Writes) > 0 && o.keepsShards(request.Lease) && time.Since(o.upkeep) < upkeepInterval
+}
+
+func isEmpty(state *shards.State) bool { return len(state.Data) == 0 }
 
 var validName = pattern.Of(`^[a-z0-9_-]{1,63}$`)
 
@@ -110,6 +121,7 @@ func Open(url, schemaName string) (*Store, error) {
 		config.ConnConfig.ConnectTimeout = named.LeaseTime / 2
 	}
 	s := &Store{inSchema: strings.NewReplacer(`"app"`, `"`+schemaName+`"`)}
+	s.change = s.inSchema.Replace(change)
 	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
 		ctx, cancel := context.WithTimeout(ctx, named.LeaseTime/2)
 		defer cancel()
@@ -128,13 +140,20 @@ func (s *Store) Close() error {
 
 // Sync implements named.Store.
 func (s *Store) Sync(ctx context.Context, request *shards.Sync) (*shards.Synced, error) {
+	previous := s.previous.Swap(nil)
+	if previous.needsNoUpkeep(request) && len(request.Loads) == 0 && !slices.ContainsFunc(request.Writes, isEmpty) {
+		if synced, err := s.write(ctx, request, previous); synced != nil || err != nil {
+			return synced, err
+		}
+		previous = nil
+	}
 	var batch pgx.Batch // Its statements are one transaction, and each sees what was committed before it.
-	upkeep := s.queueChanges(&batch, request)
+	upkeep := s.queueChanges(&batch, request, previous)
 	synced := &shards.Synced{Table: &shards.Table{}}
 	s.queue(&batch, readTable).Query(func(rows pgx.Rows) (err error) {
 		synced.Table.Leases, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*shards.Lease, error) {
 			l := &shards.Lease{}
-			return l, row.Scan(&synced.Table.Shards, &l.Owner, &l.Version, &l.Host, &l.Leaving, &l.Shards)
+			return l, row.Scan(&synced.Table.Shards, &l.Owner, &l.Version, &l.Worker, &l.Leaving, &l.Shards)
 		})
 		return err
 	})
@@ -150,29 +169,45 @@ func (s *Store) Sync(ctx context.Context, request *shards.Sync) (*shards.Synced,
 	}
 	for _, lease := range synced.Table.Leases {
 		if lease.Owner == request.Lease.Owner && lease.Version == request.Lease.Version {
-			s.previous.Store(&outcome{lease, upkeep})
+			s.previous.Store(&outcome{lease, synced.Table, upkeep})
 			return synced, nil
 		}
 	}
 	return &shards.Synced{Lost: true}, nil
 }
 
+// write runs only the statement change, whose rows show that the lease had the previous version. It returns nil if it has changed nothing.
+func (s *Store) write(ctx context.Context, request *shards.Sync, previous *outcome) (*shards.Synced, error) {
+	lease := request.Lease
+	kinds, names, data := columns(request.Writes)
+	tag, err := s.pool.Exec(ctx, s.change, lease.Owner, lease.Version, lease.Worker, lease.Leaving, kinds, names, data, true)
+	if err != nil {
+		return nil, fmt.Errorf("PostgreSQL: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil, nil
+	}
+	table := &shards.Table{Shards: previous.table.Shards, Leases: slices.Clone(previous.table.Leases)}
+	table.Leases[slices.Index(table.Leases, previous.lease)] = lease
+	s.previous.Store(&outcome{lease, table, previous.upkeep})
+	return &shards.Synced{Table: table}, nil
+}
+
 // queueChanges adds the statements that write, and returns the time of the last upkeep.
-func (s *Store) queueChanges(batch *pgx.Batch, request *shards.Sync) (upkeep time.Time) {
-	lease, previous := request.Lease, s.previous.Swap(nil)
-	keepsShards, writes := previous.keepsShards(lease), len(request.Writes) > 0
+func (s *Store) queueChanges(batch *pgx.Batch, request *shards.Sync, previous *outcome) (upkeep time.Time) {
+	lease, keepsShards := request.Lease, previous.keepsShards(request.Lease)
 	if lease.Version == 1 {
 		s.queue(batch, create, lease.Owner)
 	}
 	kinds, names, data := columns(request.Writes)
-	s.queue(batch, change, lease.Owner, lease.Version, lease.Host, lease.Leaving, kinds, names, data, keepsShards)
-	if slices.ContainsFunc(data, func(one []byte) bool { return len(one) == 0 }) {
+	batch.Queue(s.change, lease.Owner, lease.Version, lease.Worker, lease.Leaving, kinds, names, data, keepsShards)
+	if slices.ContainsFunc(request.Writes, isEmpty) {
 		s.queue(batch, deleteEmpty, kinds, names)
 	}
-	if keepsShards && writes && time.Since(previous.upkeep) < upkeepInterval {
+	if previous.needsNoUpkeep(request) {
 		return previous.upkeep
 	}
-	s.queue(batch, renew, lease.Owner, lease.Version, writes)
+	s.queue(batch, renew, lease.Owner, lease.Version, len(request.Writes) > 0)
 	s.queue(batch, expire, lease.Owner, named.LeaseTime, request.Shards)
 	if !keepsShards {
 		s.queue(batch, lockShards)
@@ -185,8 +220,9 @@ func (s *Store) queue(batch *pgx.Batch, statement string, arguments ...any) *pgx
 	return batch.Queue(s.inSchema.Replace(statement), arguments...)
 }
 
-// columns returns the arrays for unnest. Names are bytes, because a text of PostgreSQL can't contain every character.
-func columns(states []*shards.State) (kinds []string, names, data [][]byte) {
+// columns returns the arrays for unnest, in types that pgx encodes without reflection. Names are bytes, because a text of PostgreSQL
+// can't contain every character.
+func columns(states []*shards.State) (kinds pgtype.FlatArray[string], names, data pgtype.FlatArray[[]byte]) {
 	kinds, names, data = make([]string, len(states)), make([][]byte, len(states)), make([][]byte, len(states))
 	for i, state := range states {
 		if kinds[i], names[i], data[i] = state.Kind, []byte(state.Name), state.Data; state.Data == nil {

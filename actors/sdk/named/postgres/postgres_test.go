@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -52,7 +53,7 @@ func (s *Store) execute(t *testing.T, statement string) {
 // request returns a transaction that makes the changes, such as ann=tea, and loads the names ann and bob.
 func request(owner string, version uint64, wanted []uint32, changes ...string) *shards.Sync {
 	r := &shards.Sync{
-		Shards: 8, Lease: &shards.Lease{Owner: owner, Version: version, Host: "host-" + owner, Shards: wanted},
+		Shards: 8, Lease: &shards.Lease{Owner: owner, Version: version, Worker: "worker-" + owner, Shards: wanted},
 		Loads: []*shards.State{{Kind: "cart", Name: "ann"}, {Kind: "cart", Name: "bob"}},
 	}
 	for _, change := range changes {
@@ -75,7 +76,7 @@ func expect(t *testing.T, store named.Store, r *shards.Sync, want string) {
 	}
 	byOwner := func(a, b *shards.Lease) int { return strings.Compare(a.Owner, b.Owner) }
 	for _, lease := range slices.SortedFunc(slices.Values(synced.Table.GetLeases()), byOwner) {
-		if got += fmt.Sprintf(", %s v%d %v", lease.Host, lease.Version, lease.Shards); lease.Leaving {
+		if got += fmt.Sprintf(", %s v%d %v", lease.Worker, lease.Version, lease.Shards); lease.Leaving {
 			got += " leaving"
 		}
 	}
@@ -106,18 +107,18 @@ func TestContractOfPostgreSQL(t *testing.T) {
 }
 
 func checkContract(t *testing.T, store named.Store, passSecond func()) {
-	expect(t, store, request("b", 1, []uint32{1, 2}), `8 shards, ["" ""], host-b v1 [1 2]`)
-	expect(t, store, request("b", 2, []uint32{1, 2}, "ann=tea", "bob=jam"), `8 shards, ["tea" "jam"], host-b v2 [1 2]`)
+	expect(t, store, request("b", 1, []uint32{1, 2}), `8 shards, ["" ""], worker-b v1 [1 2]`)
+	expect(t, store, request("b", 2, []uint32{1, 2}, "ann=tea", "bob=jam"), `8 shards, ["tea" "jam"], worker-b v2 [1 2]`)
 
 	// The first number of shards stays, and a shard has one owner.
 	second := request("a", 1, []uint32{2, 3})
 	second.Shards = 64
-	expect(t, store, second, `8 shards, ["tea" "jam"], host-a v1 [3], host-b v2 [1 2]`)
+	expect(t, store, second, `8 shards, ["tea" "jam"], worker-a v1 [3], worker-b v2 [1 2]`)
 
 	// An empty state is deleted, and an omitted shard is released. Kinds have separate names, which can be long.
 	third := request("b", 3, []uint32{1}, "ann=rum", "bob=", strings.Repeat("ü", 512)+"=\x00\xff")
 	third.Lease.Leaving, third.Writes = true, append(third.Writes, &shards.State{Kind: "user", Name: "bob", Data: []byte("Bob")})
-	const afterThird = `8 shards, ["rum" ""], host-a v1 [3], host-b v3 [1] leaving`
+	const afterThird = `8 shards, ["rum" ""], worker-a v1 [3], worker-b v3 [1] leaving`
 	expect(t, store, third, afterThird)
 
 	// Only the next version changes anything.
@@ -127,7 +128,7 @@ func checkContract(t *testing.T, store named.Store, passSecond func()) {
 	expect(t, store, request("b", 5, []uint32{1}, "ann=early"), "lost")
 	expect(t, store, request("c", 2, []uint32{4}, "ann=unknown"), "lost")
 	expect(t, store, third, afterThird)
-	expect(t, store, request("a", 2, []uint32{1, 2, 3}), `8 shards, ["rum" ""], host-a v2 [2 3], host-b v3 [1] leaving`)
+	expect(t, store, request("a", 2, []uint32{1, 2, 3}), `8 shards, ["rum" ""], worker-a v2 [2 3], worker-b v3 [1] leaving`)
 
 	// Reading renews a lease.
 	pass := func(seconds int, renewals ...*shards.Sync) {
@@ -142,24 +143,49 @@ func checkContract(t *testing.T, store named.Store, passSecond func()) {
 	}
 	reading := request("a", 2, []uint32{2, 3})
 	pass(20, reading, request("b", 3, []uint32{1}))
-	expect(t, store, reading, `8 shards, ["rum" ""], host-a v2 [2 3], host-b v3 [1] leaving`)
+	expect(t, store, reading, `8 shards, ["rum" ""], worker-a v2 [2 3], worker-b v3 [1] leaving`)
 
 	// The owner of an expired lease can neither read nor write.
 	pass(11, reading)
 	expect(t, store, request("b", 3, []uint32{1}), "lost")
 	expect(t, store, request("b", 4, []uint32{1}, "ann=stale"), "lost")
-	expect(t, store, request("a", 3, []uint32{1, 2, 3}), `8 shards, ["rum" ""], host-a v3 [1 2 3]`)
+	expect(t, store, request("a", 3, []uint32{1, 2, 3}), `8 shards, ["rum" ""], worker-a v3 [1 2 3]`)
 }
 
-// Hosts start together on an empty database, compete for a shard whose lease keeps expiring, and send each write twice at once. The count
+// A transaction that only writes reads no table, and still notices that it is a repetition, or that its lease has expired.
+func TestWritesWithoutLoads(t *testing.T) {
+	url := start(t)
+	store, other := open(t, url, "carts"), open(t, url, "carts")
+	write := func(store *Store, version uint64, change, want string) {
+		t.Helper()
+		if previous := store.previous.Load(); previous != nil {
+			previous.upkeep = time.Now().Add(time.Hour)
+		}
+		r := request("a", version, []uint32{1}, change)
+		r.Loads = nil
+		expect(t, store, r, want)
+	}
+	write(store, 1, "ann=tea", "8 shards, [], worker-a v1 [1]")
+	write(store, 2, "ann=jam", "8 shards, [], worker-a v2 [1]")
+	write(other, 3, "ann=rum", "8 shards, [], worker-a v3 [1]")
+	write(store, 3, "ann=repeated", "8 shards, [], worker-a v3 [1]")
+	write(store, 4, "bob=gin", "8 shards, [], worker-a v4 [1]")
+	other.execute(t, `update "app".leases set renewed = '2000-01-01'`)
+	const afterExpiry = `8 shards, ["rum" "gin"], worker-b v1 [1]`
+	expect(t, other, request("b", 1, []uint32{1}), afterExpiry)
+	write(store, 5, "ann=stale", "lost")
+	expect(t, other, request("b", 1, []uint32{1}), afterExpiry)
+}
+
+// Workers start together on an empty database, compete for a shard whose lease keeps expiring, and send each write twice at once. The count
 // in the state must equal the confirmed writes.
-func TestCompetingHosts(t *testing.T) {
+func TestCompetingWorkers(t *testing.T) {
 	url := start(t)
 	var confirmed, owners atomic.Int64
-	var hosts sync.WaitGroup
+	var workers sync.WaitGroup
 	for range 4 {
 		store := open(t, url, "carts")
-		hosts.Go(func() {
+		workers.Go(func() {
 			for owners.Load() < 30 && !t.Failed() {
 				if writes := countUntilLost(t, store); writes > 0 {
 					confirmed.Add(writes)
@@ -168,7 +194,7 @@ func TestCompetingHosts(t *testing.T) {
 			}
 		})
 	}
-	hosts.Wait()
+	workers.Wait()
 	synced, err := open(t, url, "carts").Sync(t.Context(), request("last", 1, nil))
 	if err != nil || string(synced.Loaded[0]) != fmt.Sprint(confirmed.Load()) {
 		t.Errorf("%v, %v after %d confirmed writes", synced, err, confirmed.Load())
@@ -219,7 +245,7 @@ func TestFormats(t *testing.T) {
 	}
 	other := open(t, url, "other")
 	other.execute(t, string(sample))
-	expect(t, open(t, url, "sample"), request("a", 7, []uint32{3}), `16 shards, ["tea" ""], host-a v7 [3]`)
+	expect(t, open(t, url, "sample"), request("a", 7, []uint32{3}), `16 shards, ["tea" ""], worker-a v7 [3]`)
 
 	other.execute(t, "update sample.settings set format = 2")
 	if _, err := open(t, url, "sample").Sync(t.Context(), request("a", 7, nil)); err == nil || !strings.Contains(err.Error(), "later version") {

@@ -121,7 +121,7 @@ func (l *Ledger) Full() string {
 func (l *Ledger) apply(request *shards.Sync, change *Change) {
 	wanted := request.Lease
 	granted := slices.DeleteFunc(slices.Clone(wanted.Shards), func(shard uint32) bool { return !l.isAvailable(shard, wanted.Owner) })
-	value := &shards.Lease{Owner: wanted.Owner, Version: wanted.Version, Host: wanted.Host, Leaving: wanted.Leaving, Shards: granted}
+	value := &shards.Lease{Owner: wanted.Owner, Version: wanted.Version, Worker: wanted.Worker, Leaving: wanted.Leaving, Shards: granted}
 	l.leases.Set(value.Owner, &lease{value: value})
 	encoded, _ := typed.Pack(value) // Its strings are from a valid message.
 	change.Put = append(change.Put, &local.Entry{Key: leasePrefix + value.Owner, Value: encoded})
