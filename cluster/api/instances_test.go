@@ -134,7 +134,8 @@ func TestFirewallsForMarathon(t *testing.T) {
 	m := NewMaster(MasterConfig{Messenger: node.Messenger(), Actor: actors.PID{Name: "master", Address: apitest.Address}, Build: goldenBuild})
 	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: sightFacts()})
 	agent := proto.CloneOf(m.view.Agents(nil)[0].Fact)
-	agent.Host = &routing.HostReport{Machine: "edge", ClosedWebPorts: []uint32{443}, ClosedRanges: resources.Ranges{{Begin: 81, End: 999}}.Proto()}
+	closed := resources.Ranges{{Begin: 81, End: 999}}.Proto()
+	agent.Host = &routing.HostReport{Machine: "edge", ClosedWebPorts: []uint32{443}, ClosedRanges: closed}
 	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Agent{Agent: agent}}}})
 	for framework, want := range map[string]bool{"marathon": true, "chronos": false} {
 		body := bodyOf(t, request(m, http.MethodPost, "/instances", `{"versions":{"framework":"`+framework+`"}}`, "Content-Type", "application/json"))
