@@ -71,6 +71,9 @@ func TestSleepAndMaintenance(t *testing.T) {
 	if got := e.must("why", "web0").stdout; !strings.Contains(got, "it is sleeping") || strings.Contains(got, "from this computer") {
 		t.Errorf("why must not visit a sleeping app: %s", got)
 	}
+	if got := e.troupe("exec", "web0", "--", "true").stderr; !strings.Contains(got, "web0 is sleeping") {
+		t.Errorf("exec must name the state: %s", got)
+	}
 	e.await("nothing to change", "plan", e.path("apps.yaml"))
 
 	e.marathons[0].kill(syscall.SIGKILL)

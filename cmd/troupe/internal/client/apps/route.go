@@ -102,10 +102,14 @@ func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 	for _, one := range sites[match.Name] {
 		titles = append(titles, one.title)
 	}
-	if path == "" {
-		return sites[match.Name][0].app, "The domain has only the routes " + strings.Join(titles, ", ") + "."
+	use := "has only the routes " + strings.Join(titles, ", ")
+	if !slices.ContainsFunc(sites[match.Name], (*site).IsHTTP) {
+		use = "serves no HTTP, and only provides the certificate for " + strings.Join(titles, ", ")
 	}
-	return "", "the URL gets status 404, because the domain has only the routes " + strings.Join(titles, ", ")
+	if path == "" {
+		return sites[match.Name][0].app, "The domain " + use + "."
+	}
+	return "", "the URL gets status 404, because the domain " + use
 }
 
 func describeMatch(match pb.Match[*site], path string) string {

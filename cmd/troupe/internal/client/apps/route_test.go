@@ -16,6 +16,7 @@ func TestRouteOf(t *testing.T) {
 		{"id": "/two", "domains": [{"name": "two.test", "directory": "ca", "routes": [{"allow": "::1", "versions": ["1"]}, {"versions": ["2"]}]}]},
 		{"id": "/site", "domains": [{"name": "ha.test", "routes": [{}]}]},
 		{"id": "/part", "domains": [{"name": "ha.test", "routes": [{"path": "/api"}], "problems": [{"cause": "not_in_haproxy"}]}]},
+		{"id": "/broker", "domains": [{"name": "mq.test", "url": "tls://mq.test:8883", "routes": [{"tcp": {"port": 8883}}]}]},
 		{"id": "/refused", "domains": [{"name": "c.test"}]}]`), &apps); err != nil {
 		t.Fatal(err)
 	}
@@ -27,6 +28,7 @@ func TestRouteOf(t *testing.T) {
 		{"old.test", "/x", "/web", "The URL takes the route old.test, which redirects to a.test/x."},
 		{"x.b.test", "/", "", "the URL gets status 404, because the domain has only the routes *.b.test/api"},
 		{"x.b.test", "", "/api", "The domain has only the routes *.b.test/api."},
+		{"mq.test", "", "/broker", "The domain serves no HTTP, and only provides the certificate for tls://mq.test:8883."},
 		{"c.test", "", "", ""},
 		{"two.test", "/", "/two", "The URL takes the route two.test, and reaches only the versions whose protection it passes. " +
 			"Version 1 receives the path /. It allows only ::1. Version 2 receives the path /. It is open to everyone."},

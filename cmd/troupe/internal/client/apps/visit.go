@@ -39,7 +39,7 @@ func explainDomains(ctx context.Context, e *explain.Explanation, all []*pb.Domai
 	visits := make([]visit, len(all))
 	var requests sync.WaitGroup
 	for n, d := range all {
-		if len(d.Problems) == 0 && !strings.HasPrefix(d.Name, "*") && strings.HasPrefix(d.Url, "http") {
+		if len(d.Problems) == 0 && !strings.HasPrefix(d.Name, "*") && d.IsHTTP() {
 			requests.Go(func() { visits[n] = visitURL(context.WithoutCancel(ctx), d.Url, all) }) // ctx has the timeout for Marathon.
 		}
 	}
@@ -47,7 +47,7 @@ func explainDomains(ctx context.Context, e *explain.Explanation, all []*pb.Domai
 	var working []string
 	for n, d := range all {
 		for _, problem := range d.Problems {
-			e.Because(problem.Cause, "domain "+marathonapi.Title(d)+": "+problem.Text, problem.Advice)
+			e.Because(problem.Cause, d.Subject(strings.TrimPrefix(marathonapi.Title(d), d.Name))+": "+problem.Text, problem.Advice)
 		}
 		switch v := visits[n]; {
 		case v.advice != "":

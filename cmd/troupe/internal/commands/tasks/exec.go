@@ -56,7 +56,7 @@ database means its primary.`,
 			return sandbox.LookupFailure{Err: err}
 		}
 		if *all {
-			return execInAll(command, leader, framework, id, program)
+			return execInAll(command, leader, primaries, framework, id, program)
 		}
 		agent, container, err := containerOf(command.Context(), leader, framework, id)
 		if err != nil {
@@ -93,14 +93,14 @@ database means its primary.`,
 }
 
 // execInAll runs a command in all running tasks that have a name. The exit status is that of the first one that fails.
-func execInAll(command *cobra.Command, leader cli.Endpoint, framework, id string, program []string) error {
+func execInAll(command *cobra.Command, leader cli.Endpoint, apps primaries, framework, id string, program []string) error {
 	ctx := command.Context()
 	found, err := leader.FindTasks(ctx, framework, id)
 	if several, is := errors.AsType[*cli.SeveralTasks](err); is && several.SameName {
 		found, err = several.All(), nil
 	}
 	if err != nil {
-		return err
+		return cmp.Or(apps.checkAwake(ctx, id), err)
 	}
 	var printing sync.Mutex
 	failures := make([]error, len(found))

@@ -11,6 +11,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // The tasks of an app with members are named after the members. The name of the app means its primary, which only Marathon knows.
@@ -24,18 +26,30 @@ func primariesIn(cluster *cli.Cluster) primaries {
 	return primaries{marathonapi.Of(service)}
 }
 
-// find returns the ID of the primary's task. It is empty if the name isn't that of an app with members.
+// find returns the ID of the primary's task. It is empty if the name isn't that of an app with members. For a sleeping app, the error
+// says why it has no task.
 func (p primaries) find(ctx context.Context, leader cli.Endpoint, framework, name string) (string, error) {
-	hasMembers := false // Marathon isn't asked about other names, because the cluster may have none.
+	hasMembers := false // For other names, a failure of Marathon is no error, because the cluster may have none.
 	err := leader.EachTask(ctx, framework, func(t cli.TaskState) error {
 		hasMembers = hasMembers || strings.Contains(t.ID, ".instance-") &&
 			slices.ContainsFunc(cli.ServiceNames(t.Name), func(own string) bool { return strings.TrimRight(own, "0123456789") == name+"-" })
 		return nil
 	})
 	if err != nil || !hasMembers { // The caller reports the error of its own search.
-		return "", nil
+		return "", p.checkAwake(ctx, name)
 	}
 	return p.current(ctx, name)
+}
+
+// checkAwake returns an error only if Marathon reports that an app with this name is sleeping.
+func (p primaries) checkAwake(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	if app, err := p.marathon.App(ctx, name, marathonapi.EmbedDiagnosis); err != nil || app.GetState() != appstate.Sleeping {
+		return nil
+	}
+	wake := text.ShellLine("troupe", "app", "start", name)
+	return cli.NotRunning(fmt.Errorf("%s is sleeping, so it has no task; wake it with a request, or with `%s`", cli.Printable(name), wake))
 }
 
 // current is like find, but asks only Marathon.
