@@ -181,6 +181,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		if d.HasArg("kill_grace_period") {
 			w.settings.KillGracePeriod, _ = time.ParseDuration(argument(t, d, "kill_grace_period"))
 		}
+		if d.HasArg("min_unreachable_time") {
+			w.settings.MinUnreachableTime, _ = time.ParseDuration(argument(t, d, "min_unreachable_time"))
+		}
 		if d.HasArg("no_backoff_after") {
 			w.settings.NoBackoffAfter, _ = time.ParseDuration(argument(t, d, "no_backoff_after"))
 		}

@@ -71,7 +71,8 @@ func (m *Marathon) handleUnreachable(s *framework.Session, a *app, i *instance) 
 		return false
 	}
 	inactive, expunge, ok := definition.UnreachableTimeouts(a.at(i.made.version))
-	if i.removal == 0 { // A removed agent doesn't return.
+	// A removed agent doesn't return. An instance that has never run has no clients to keep, and the balancers hold requests for it.
+	if isAwaited := a.isWaking() && i.started == 0; i.removal == 0 && !isAwaited {
 		inactive, expunge = max(inactive, m.config.MinUnreachableTime), max(expunge, m.config.MinUnreachableTime)
 	}
 	away := max(0, s.Now().Sub(since.time())) // The clock may have been set back.
