@@ -156,6 +156,10 @@ func (f *Framework) handleEvent(ctx actors.Context, event *schedulerv1.Event) {
 	switch event.GetType() {
 	case schedulerv1.Event_SUBSCRIBED:
 		f.subscribed(ctx, event.GetSubscribed())
+	case schedulerv1.Event_HEARTBEAT:
+		if f.readiness.reported != nil { // A report over HTTP can be lost, and a deployment may be waiting for it.
+			f.report(ctx)
+		}
 	case schedulerv1.Event_OFFERS:
 		f.link.used = true
 		f.scheduler.Offers(s, event.GetOffers().GetOffers())
