@@ -33,6 +33,11 @@ func TestFaults(t *testing.T) {
 	}})
 }
 
+// A recording of the scheduler and a worker on `troupe local`, in which ann buys tea. After a change of the actors, -rewrite updates it.
+func TestRecording(t *testing.T) {
+	replaytest.CheckProgram(t, "testdata", app.Program(named.Deployment{}))
+}
+
 // The program runs against `troupe local` with each store, and the recordings of all its processes replay.
 func TestLocalCluster(t *testing.T) {
 	hosttest.Long(t)
@@ -67,11 +72,11 @@ func shop(t *testing.T, database string) {
 		"--isolation=posix/cpu,posix/mem", "--logging_level=ERROR"))
 	web, recordings := fmt.Sprint("127.0.0.1:", port), filepath.Join(dir, "recordings")
 	stopScheduler := start(t, command(carts, "--http="+web, "--state_dir="+dir+"/state", "--trace="+recordings))
-	awaitCounters := func(expression string, hosts int) {
+	awaitCounters := func(expression string, workers int) {
 		t.Helper()
 		hosttest.Eventually(t, "troupe actors shows "+expression, func() error {
 			output, _ := command(troupe, "actors", "carts").CombinedOutput()
-			if len(regexp.MustCompile(expression).FindAll(output, -1)) != hosts {
+			if len(regexp.MustCompile(expression).FindAll(output, -1)) != workers {
 				return errors.New(string(output))
 			}
 			return nil
