@@ -70,7 +70,9 @@ func (m *Master) connectParts() {
 		OwnKnown: m.lookups.areKnown, SnapshotsKnown: m.snapshots.KnowsTroubles, Members: c.Members, Masters: c.Masters, Egress: c.Egress,
 		Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
 	})
-	m.history = &historyapi.Server{Agents: m.toAgents, Services: m.services, Hosts: m.logHosts, HostNames: why.HostNames, Past: m.alerts.Past}
+	m.history = &historyapi.Server{
+		Agents: m.toAgents, Services: m.services, Hosts: m.logHosts, HostNames: why.HostNames, Past: m.alerts.Past,
+	}
 	m.instances = &instances.Server{
 		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked,
 		Versions:   c.Versions,

@@ -48,7 +48,8 @@ func (g *Gateway) trafficOf(ctx context.Context, app string) *trafficSeries {
 	for i, start := range report.Times {
 		if end := start + report.Interval; end <= time.Now().Unix() && !math.IsNaN(from.Requests[i]) {
 			s.Times, s.Requests, s.Errors = append(s.Times, end), append(s.Requests, from.Requests[i]), append(s.Errors, from.Errors[i])
-			s.MedianMillis, s.P95Millis = append(s.MedianMillis, orZero(from.MedianMillis[i])), append(s.P95Millis, orZero(from.P95Millis[i]))
+			s.MedianMillis = append(s.MedianMillis, orZero(from.MedianMillis[i]))
+			s.P95Millis = append(s.P95Millis, orZero(from.P95Millis[i]))
 		}
 	}
 	if s.Times == nil {

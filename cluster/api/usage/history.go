@@ -77,8 +77,8 @@ func (h *History) Run(ctx context.Context) {
 		now := time.Now()
 		readings := h.sample(ctx)
 		h.add(now.Round(Interval), readings)
-		sample := &history.Sample{Host: h.host.measure(now, seconds), Workloads: workloads.measure(now, seconds, readings), AgentStarted: started}
-		started = 0
+		sample := &history.Sample{Host: h.host.measure(now, seconds), Workloads: workloads.measure(now, seconds, readings)}
+		sample.AgentStarted, started = started, 0
 		return sample
 	}}.Run(ctx)
 }

@@ -30,7 +30,8 @@ func (h *History) sample(ctx context.Context) (readings []*reading) {
 			return false
 		}
 		h.samplers[task.Container().GetValue()] = s
-		readings = append(readings, &reading{tasks: []view.TaskRun{task}, ResourceStatistics: statistics, workingSet: workingSet, cgroup: s.cgroup})
+		r := &reading{tasks: []view.TaskRun{task}, ResourceStatistics: statistics, workingSet: workingSet, cgroup: s.cgroup}
+		readings = append(readings, r)
 		return true
 	}
 	var others []view.TaskRun

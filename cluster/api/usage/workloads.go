@@ -59,7 +59,8 @@ func (m *workloadMeter) measure(now time.Time, seconds float32, readings []*read
 		}
 		one.Usage.Mem = float32(r.workingSet) * seconds
 		if r.cgroup != "" {
-			m.containers[id].waits.measure(now, func(resource string) string { return m.CgroupRoot + r.cgroup + "/" + resource + ".pressure" }, one.Usage)
+			file := func(resource string) string { return m.CgroupRoot + r.cgroup + "/" + resource + ".pressure" }
+			m.containers[id].waits.measure(now, file, one.Usage)
 		}
 		for _, task := range r.tasks {
 			m.addResources(one.Usage, task.Task.Resources, seconds, volumes)
@@ -75,7 +76,8 @@ func (m *workloadMeter) measure(now time.Time, seconds float32, readings []*read
 func (c *counters) advance(r *reading) *history.Usage {
 	cpuSeconds, periods, throttled := r.GetCpusUserTimeSecs()+r.GetCpusSystemTimeSecs(), r.GetCpusNrPeriods(), r.GetCpusNrThrottled()
 	increase := &history.Usage{
-		Cpus: float32(max(0, cpuSeconds-c.cpuSeconds)), Periods: periods - min(c.periods, periods), ThrottledPeriods: throttled - min(c.throttled, throttled),
+		Cpus:    float32(max(0, cpuSeconds-c.cpuSeconds)),
+		Periods: periods - min(c.periods, periods), ThrottledPeriods: throttled - min(c.throttled, throttled),
 	}
 	c.cpuSeconds, c.periods, c.throttled = cpuSeconds, periods, throttled
 	return increase

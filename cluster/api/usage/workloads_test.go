@@ -66,13 +66,15 @@ func TestExits(t *testing.T) {
 		{release, mesos.TaskState_TASK_FINISHED, exited(0), ""},
 	} {
 		h, _ := newHistory()
-		h.View.Receive(nil, actors.PID{}, &local.AgentViewChanged{Facts: []*local.AgentFact{{Fact: &local.AgentFact_Task{Task: &local.LocalTaskChanged{
+		ended := &local.LocalTaskChanged{
 			Shelf: local.LocalTaskChanged_COMPLETED, ContainerId: &mesos.ContainerID{Value: new("container-of-" + instance)},
 			Task: &mesos.Task{
-				TaskId: &mesos.TaskID{Value: &test.id}, FrameworkId: &mesos.FrameworkID{Value: new("F")}, ExecutorId: &mesos.ExecutorID{Value: new(instance)},
-				Statuses: []*mesos.TaskStatus{{State: &test.state, Timestamp: new(1e9 + 5), Labels: test.end.Labels(), Message: new("output")}},
+				TaskId: &mesos.TaskID{Value: &test.id}, FrameworkId: &mesos.FrameworkID{Value: new("F")},
+				ExecutorId: &mesos.ExecutorID{Value: new(instance)},
+				Statuses:   []*mesos.TaskStatus{{State: &test.state, Timestamp: new(1e9 + 5), Labels: test.end.Labels(), Message: new("output")}},
 			},
-		}}}}})
+		}
+		h.View.Receive(nil, actors.PID{}, &local.AgentViewChanged{Facts: []*local.AgentFact{{Fact: &local.AgentFact_Task{Task: ended}}}})
 		m, restarted, got := newWorkloadMeter(h, time.Unix(1e9, 0)), newWorkloadMeter(h, time.Unix(1e9+6, 0)), ""
 		for _, meter := range []*workloadMeter{m, m, restarted} { // It counts once.
 			for _, one := range meter.measure(time.Unix(1e9+10, 0), 10, nil) {
@@ -94,12 +96,14 @@ func TestLoadOfHosts(t *testing.T) {
 		store := samples.NewStore(h.WorkDir)
 		defer store.Close()
 		for at, cpus := range cpusByTime {
-			store.Add(&history.Sample{Time: at, Seconds: 10, Host: &history.Usage{Cpus: 10 * cpus, CpusTotal: 40, Mem: 1000, MemTotal: 10000}})
+			usage := &history.Usage{Cpus: 10 * cpus, CpusTotal: 40, Mem: 1000, MemTotal: 10000}
+			store.Add(&history.Sample{Time: at, Seconds: 10, Host: usage})
 		}
 		h.host.latest.Store(new(load(3)))
 		return h
 	}
-	first, second := host(map[int64]float32{minute - 7200: 4, minute - 60: 1, minute: 1, minute + 10: 3}), host(map[int64]float32{minute: 0.5})
+	first := host(map[int64]float32{minute - 7200: 4, minute - 60: 1, minute: 1, minute + 10: 3})
+	second := host(map[int64]float32{minute: 0.5})
 	all := SumLoads(first.Loads("first"), second.Loads("second"), new(History).Loads("third"))
 	want := []LoadSample{{minute - 60, load(1)}, {minute, Load{CPUs: 2.5, CPUsTotal: 8, Mem: 200, MemTotal: 2000}}}
 	if len(all.Hosts) != 2 || all.Hosts["first"] != load(3) || !slices.Equal(all.Samples, want) {

@@ -22,7 +22,9 @@ func Select(agentDir, balancerDir string, query history.Query, mayView func(hist
 		s.addTraffic(sample)
 	}
 	selection := &history.Selection{Exits: s.exits[max(0, len(s.exits)-maxExits):]}
-	selection.Intervals = slices.SortedFunc(maps.Values(s.intervals), func(a, b *history.Interval) int { return cmp.Compare(a.Time, b.Time) })
+	for _, start := range slices.Sorted(maps.Keys(s.intervals)) {
+		selection.Intervals = append(selection.Intervals, s.intervals[start])
+	}
 	for _, one := range s.workloads {
 		if one.total != nil {
 			selection.Totals = append(selection.Totals, one.total)
@@ -66,7 +68,8 @@ func (s *selector) interval(start int64) *history.Interval {
 
 func (s *selector) addUsage(sample *history.Sample) {
 	sum := s.interval(sample.Time)
-	sum.Seconds, sum.Host, sum.AgentStarted = sum.Seconds+sample.Seconds, sum.Host.Add(sample.Host), cmp.Or(sum.AgentStarted, sample.AgentStarted)
+	sum.Seconds, sum.Host = sum.Seconds+sample.Seconds, sum.Host.Add(sample.Host)
+	sum.AgentStarted = cmp.Or(sum.AgentStarted, sample.AgentStarted)
 	for _, one := range sample.Workloads {
 		known := s.workload(one.Key())
 		if !known.visible {

@@ -45,7 +45,8 @@ func viewAll(history.Key) bool { return true }
 func expect(t *testing.T, dir string, interval time.Duration, want string) {
 	t.Helper()
 	var got []string
-	for _, one := range Select(dir, "", history.Query{Since: midnight, Until: midnight.Add(history.Day), Interval: interval}, viewAll).Intervals {
+	query := history.Query{Since: midnight, Until: midnight.Add(history.Day), Interval: interval}
+	for _, one := range Select(dir, "", query, viewAll).Intervals {
 		got = append(got, fmt.Sprintf("%d:%v", (one.Time-midnight.Unix())/60, one.Usage.Cpus))
 	}
 	if strings.Join(got, " ") != want {

@@ -3,6 +3,7 @@ package historyapi
 import (
 	"encoding/json"
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,8 @@ func requests(count, errors uint64, latency time.Duration) *history.Traffic {
 
 // calmHost has /shop/web with half a CPU and 60 fast requests in each minute.
 func calmHost(intervals int, interval time.Duration) *history.Selection {
-	s := &history.Selection{Totals: []*history.Workload{{Name: "/shop/web", Group: "/shop", Usage: &history.Usage{Cpus: 30 * float32(intervals)}}}}
+	total := &history.Workload{Name: "/shop/web", Group: "/shop", Usage: &history.Usage{Cpus: 30 * float32(intervals)}}
+	s := &history.Selection{Totals: []*history.Workload{total}}
 	for i := range int64(intervals) {
 		s.Intervals = append(s.Intervals, &history.Interval{
 			Time: start + i*int64(interval.Seconds()), Seconds: 60, Host: &history.Usage{Cpus: 61, CpusTotal: 240, Mem: 1e11, MemTotal: 1e12},
@@ -56,8 +58,9 @@ func expectJSON(t *testing.T, what string, value any, want string) {
 // A minute without samples is a gap. An unfinished minute has the same rates as a whole one.
 func TestSumsAndGaps(t *testing.T) {
 	s, first, second := newShopSum(4, history.Minute), calmHost(4, history.Minute), calmHost(1, history.Minute)
-	first.Intervals[3] = &history.Interval{Time: start + 180, Seconds: 10, Usage: &history.Usage{Cpus: 5}, TrafficSeconds: 10, Traffic: requests(10, 5, time.Second)}
-	first.Intervals = append(first.Intervals[:2], first.Intervals[3])
+	first.Intervals = append(first.Intervals[:2], &history.Interval{
+		Time: start + 180, Seconds: 10, Usage: &history.Usage{Cpus: 5}, TrafficSeconds: 10, Traffic: requests(10, 5, time.Second),
+	})
 	first.Intervals[1].Traffic = &history.Traffic{}
 	s.mustAdd(t, "h2", second)
 	s.mustAdd(t, "h1", first)
@@ -101,7 +104,8 @@ func TestWorstSpells(t *testing.T) {
 	host.Intervals[6].Traffic = requests(60, 20, 8*time.Millisecond)
 	host.Intervals[9].Traffic = requests(60, 0, time.Second)
 	exit := func(name string, at int64, text string) *history.Workload {
-		return &history.Workload{Name: name, Group: name[:strings.LastIndex(name, "/")], Exit: &history.Exit{Time: start + at, Text: text, Stopped: text == "was stopped"}}
+		end := &history.Exit{Time: start + at, Text: text, Stopped: text == "was stopped"}
+		return &history.Workload{Name: name, Group: path.Dir(name), Exit: end}
 	}
 	host.Exits = []*history.Workload{exit("/shop/db", 365, "exited with status 1"), exit("/blog/db", 366, "failed"), exit("/shop/web", 570, "was stopped")}
 	s.mustAdd(t, "h1", host)

@@ -16,7 +16,7 @@ const (
 	// An interval is bad if these shares of its requests fail or are slow. A request is slow if it takes slowFactor times the usual
 	// 95th percentile, and at least minSlow.
 	badErrors, badSlow = 0.01, 0.05
-	slowFactor         = 3
+	slowFactor         = 2
 	minSlow            = 100 * time.Millisecond
 
 	// A resource is short from these shares.
