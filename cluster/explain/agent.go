@@ -10,7 +10,6 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // agents explains why resources of the agents with this ID or hostname are idle.
@@ -37,7 +36,8 @@ func (h *Explainer) agents(ctx context.Context, s *snapshot, key string) ([]*Exp
 func (s *snapshot) explainDeactivation(e *Explanation) {
 	isReplaced := slices.ContainsFunc(s.lost, func(lost *local.AgentForgotten) bool { return lost.AgentId.GetValue() == e.ID && s.hasSuccessor(lost) })
 	if s.view.IsDeactivated(e.ID) && !isReplaced {
-		e.Because("deactivated", "it was drained or deactivated, so it gets no tasks after its return", "When it has returned, run: "+command("reactivate", s.argumentFor(e.ID, e.Name)))
+		e.Because("deactivated", "it was drained or deactivated, so it gets no tasks after its return",
+			"When it has returned, use `"+command("reactivate", s.argumentFor(e.ID, e.Name))+"`.")
 	}
 }
 
@@ -202,8 +202,8 @@ func (s *snapshot) missingAgent(key string) *Explanation {
 			reason.Tasks = suffering.tasks
 		}
 		if s.hasSuccessor(lost) {
-			reason.Advice = "Its host has registered with another ID. If that agent replaces this one, give up its tasks and persistent volumes: " +
-				text.ShellLine("troupe", "drain", "--mark_gone", e.ID)
+			reason.Advice = "Its host has registered with another ID. If that agent replaces this one, give up its tasks and persistent volumes with `" +
+				command("drain", "--mark_gone", e.ID) + "`."
 		}
 		e.Reasons = []*Reason{reason}
 		return e

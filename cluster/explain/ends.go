@@ -9,7 +9,7 @@ import (
 type end struct{ word, text, advice string }
 
 // lookAtOutput is the advice for failed commands, because most of them print the cause.
-const lookAtOutput = "Show its output: troupe cat TASK stderr"
+const lookAtOutput = "Show its output with `troupe cat TASK stderr`."
 
 // outputSteps returns that advice as steps.
 func outputSteps(task string) []*reason.Step {
@@ -54,7 +54,7 @@ var ends = map[mesos.TaskStatus_Reason]end{
 }
 
 // hostMemory describes the cause termination.HostMemory, for which Mesos has no reason.
-var hostMemory = end{"host_memory", "the kernel killed it", "Find the tasks that use the most memory: troupe top"}
+var hostMemory = end{"host_memory", "the kernel killed it", "Find the tasks that use the most memory in `troupe top`."}
 
 // states contains the descriptions for tasks whose last status has no reason listed in ends.
 var states = map[mesos.TaskState]end{
@@ -66,8 +66,8 @@ var states = map[mesos.TaskState]end{
 	mesos.TaskState_TASK_GONE:        {"agent_gone", "its agent was removed", "The framework must launch it again."},
 	mesos.TaskState_TASK_UNREACHABLE: {"unreachable", "the master can't reach its agent", "Check that the host is up. The task may still be running there."},
 	mesos.TaskState_TASK_KILLING: {"killing",
-		"it is being killed, and has not stopped yet", "It is killed by force after its grace period. To set another one: troupe kill --grace=…"},
+		"it is being killed, and has not stopped yet", "It is killed by force after its grace period. To set another one, use `troupe kill --grace=…`."},
 	mesos.TaskState_TASK_STAGING: {"staging",
-		"its agent is preparing it: downloading files and images, and starting its executor", "If this takes long, show the output of its executor: troupe logs TASK. Also check the agent's log."},
+		"its agent is preparing it: downloading files and images, and starting its executor", "If this takes long, show the output of its executor with `troupe logs TASK`. Also check the agent's log."},
 	mesos.TaskState_TASK_STARTING: {"starting", "its executor is starting it", lookAtOutput},
 }

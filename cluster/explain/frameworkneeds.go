@@ -105,7 +105,7 @@ func missingReferences(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			cause = "the master has rejected them: " + rejection
 		} else if !f.Fact.Connected {
 			if cause = "start it"; len(f.Tasks)+len(f.Unreachable) == 0 {
-				cause += " (if it will never run again: " + command("teardown", f.ID()) + ")"
+				cause += " (if it will never run again, use `" + command("teardown", f.ID()) + "`)"
 			}
 		}
 		found = append(found, &trouble.Trouble{

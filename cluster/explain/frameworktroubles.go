@@ -78,12 +78,12 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		} else if len(unattended) > 0 {
 			gone.Text += ", so its apps aren't restarted"
 		} else if isDown {
-			gone.Text += ", and none of its tasks is known to run (if it will never run again: " + command("teardown", f.ID()) + ")"
+			gone.Text += ", and none of its tasks is known to run (if it will never run again, use `" + command("teardown", f.ID()) + "`)"
 		} else if isIdle {
 			work := map[string]string{
 				service.Marathon: "no apps are started", service.Chronos: "no jobs run", service.Batch: "no batch jobs start",
 			}[service.ClaimedKind(f.Fact.Framework)]
-			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it will never run again: "+command("teardown", f.ID())+")"
+			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it will never run again, use `"+command("teardown", f.ID())+"`)"
 		}
 		found = append(append(found, gone), unattended...)
 	}
@@ -164,8 +164,8 @@ func (s *snapshot) hasNamesake(f *view.Framework) bool {
 
 // replacedAdvice explains a disconnected framework that has a namesake. The error with which it has exited is outdated then.
 func replacedAdvice(f *view.Framework) string {
-	return "another one has its name, probably after the loss of its state (restore a backup that contains it, or remove the former framework and kill its tasks with " +
-		command("teardown", f.ID()) + ")"
+	return "another one has its name, probably after the loss of its state (restore a backup that contains it, or remove the former framework and kill its tasks with `" +
+		command("teardown", f.ID()) + "`)"
 }
 
 const (
@@ -235,10 +235,22 @@ const (
 	manyFailures = 2
 )
 
+// mayReport reports whether a framework may report the problems of its tasks itself. After a failover, this is unknown until it subscribes.
+func mayReport(f *view.Framework) bool { return f.Fact.Reports || f.Fact.Recovered }
+
+// latestFirst returns the completed tasks of a framework by their end. After a failover, the view has them in the order of their agents.
+func latestFirst(f *view.Framework) []*view.Task {
+	end := func(task *view.Task) float64 { return currentStatus(task).GetTimestamp() }
+	tasks := slices.Clone(f.Completed)
+	slices.Reverse(tasks)
+	slices.SortStableFunc(tasks, func(a, b *view.Task) int { return cmp.Compare(end(b), end(a)) })
+	return tasks
+}
+
 // failingTasks returns failing tasks of frameworks that don't report troubles themselves.
 func failingTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
-		if f.Fact.Reports {
+		if mayReport(f) {
 			continue
 		}
 		if all := s.allTasksFail(f, now); all != nil {
@@ -248,7 +260,7 @@ func failingTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		byName := map[string]*failures{}
 		var names []string
 		finished := map[string]bool{} // names of which a task has finished after the last failure
-		for _, task := range slices.Backward(f.Completed) {
+		for _, task := range latestFirst(f) {
 			failure := task.Failure()
 			if failure == nil && byName[task.GetName()] == nil && task.GetState() == mesos.TaskState_TASK_FINISHED {
 				finished[task.GetName()] = true
@@ -293,7 +305,7 @@ const allFail = 3
 func (s *snapshot) allTasksFail(f *view.Framework, now time.Time) *trouble.Trouble {
 	var failed []*view.Task // the latest first
 	names := map[string]bool{}
-	for _, task := range slices.Backward(f.Completed) {
+	for _, task := range latestFirst(f) {
 		failure := task.Failure()
 		if failure != nil && now.Sub(atSeconds(failure.GetTimestamp())) < failuresCount {
 			failed = append(failed, task)
@@ -355,7 +367,7 @@ func (failed *failures) recovered(f *view.Framework, now time.Time) bool {
 // unhealthyTasks returns running tasks whose last health check has failed, of frameworks that don't report troubles themselves.
 func unhealthyTasks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
-		if f.Fact.Reports {
+		if mayReport(f) {
 			continue
 		}
 		var unhealthy []*view.Task
@@ -384,7 +396,7 @@ const usualStart = 8 * time.Second
 // never register, or their downloads may never finish.
 func slowTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
-		if f.Fact.Reports {
+		if mayReport(f) {
 			continue
 		}
 		var slow []*view.Task

@@ -143,7 +143,7 @@ NOTICE agent h2
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	for _, query := range [][2]string{{"agent", "h2"}, {"resources", "cpus:1"}} {
-		if reasons := w.explain(query[0], query[1])[0].Reasons; len(reasons) == 0 || !strings.HasSuffix(reasons[0].Advice, "troupe reactivate h2") {
+		if reasons := w.explain(query[0], query[1])[0].Reasons; len(reasons) == 0 || !strings.Contains(reasons[0].Advice, "troupe reactivate h2") {
 			t.Errorf("%v: the reasons %+v don't begin with the drain", query, reasons)
 		}
 	}

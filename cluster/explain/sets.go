@@ -34,7 +34,7 @@ func (s *snapshot) waitingStop(f *view.Framework, task *view.Task) *Reason {
 	for _, stop := range f.Fact.WaitingStops {
 		if stop.TaskId == task.GetTaskId().GetValue() && !task.GetState().IsTerminal() {
 			reason := s.waitsFor(DisruptionLimit, "the stop of task "+stop.TaskId+" waits for ", stop.Obstacle)
-			reason.Advice = "It continues when that member is available. troupe kill stops a task at once."
+			reason.Advice = "It continues when that member is available. `troupe kill` stops a task at once."
 			return reason
 		}
 	}

@@ -49,6 +49,23 @@ func failure(id, name string, before time.Duration) *local.TaskChanged {
 	return fact
 }
 
+// success is like failure for a task that has finished.
+func success(id, name string, before time.Duration) *local.TaskChanged {
+	fact := taskFact("F", id, name, mesos.TaskState_TASK_FINISHED, 0, "")
+	fact.Task.Statuses[0].Timestamp = new(since(before))
+	return fact
+}
+
+// Until a framework subscribes at a new leader, it is unknown whether it reports its failures itself.
+func TestFailuresOfRecoveredFramework(t *testing.T) {
+	recovered := gone("chronos")
+	recovered.Recovered = true
+	w := newWorld(t, agentFact("S1"), recovered, failure("t1", "export", time.Minute), failure("t2", "export", time.Second))
+	if got := w.troubles(led); strings.Contains(got, "task_failing") {
+		t.Errorf("got\n%s", got)
+	}
+}
+
 func TestTroubles(t *testing.T) {
 	confined := gone("shop")
 	confined.Framework.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("troupe.confined"), Value: new("true")}}}
@@ -136,7 +153,9 @@ func TestTroubles(t *testing.T) {
 		"some tasks of a framework fail, and one runs": {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), failure("t1", "job-1", 3*time.Minute),
 			failure("t2", "job-2", 2*time.Minute), failure("t4", "job-3", 2*time.Minute), again}},
 		"a task that has failed finishes": {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), failure("t1", "web", time.Minute), failure("t2", "web", time.Minute),
-			taskFact("F", "t3", "web", mesos.TaskState_TASK_FINISHED, 0, "")}},
+			success("t3", "web", time.Second)}},
+		"after a failover, the agent with the success registers first": {facts: []any{agentFact("S1"), frameworkFact("F", "shop"),
+			success("t3", "web", time.Second), failure("t1", "web", time.Minute), failure("t2", "web", time.Minute)}},
 		"a task that has failed runs again":                               {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), failure("t1", "web", 2*time.Minute), failure("t2", "web", 110*time.Second), again}},
 		"Chronos has ended without tasks, and continues under another ID": {facts: []any{agentFact("S1"), ended("chronos"), frameworkFact("G", "chronos")}},
 
@@ -347,7 +366,7 @@ func TestMissingChronos(t *testing.T) {
 	after := func(d time.Duration) string {
 		return lines((&Explainer{View: w.view}).snapshot(nil).troubles(time.Now().Add(d)))
 	}
-	const want = "WARNING framework_gone: framework chronos is disconnected, so no jobs run (if it will never run again: troupe teardown F) [] troupe why chronos\n"
+	const want = "WARNING framework_gone: framework chronos is disconnected, so no jobs run (if it will never run again, use `troupe teardown F`) [] troupe why chronos\n"
 	if early, late := after(0), after(returnTime); early != "" || late != want {
 		t.Errorf("got %q at once, and %q later", early, late)
 	}
@@ -361,7 +380,7 @@ func TestReplacedMarathon(t *testing.T) {
 	for _, former := range []*local.FrameworkChanged{gone("marathon"), ended("marathon")} {
 		w := newWorld(t, agentFact("S1"), former, frameworkFact("G", "marathon"), taskFact("F", "web.1", "web", mesos.TaskState_TASK_RUNNING, 0, ""))
 		got := w.troubles(led)
-		if !strings.Contains(got, "loss of its state") || !strings.Contains(got, "kill its tasks with troupe teardown F") || !strings.Contains(got, "] troupe restore --help\n") {
+		if !strings.Contains(got, "loss of its state") || !strings.Contains(got, "kill its tasks with `troupe teardown F`") || !strings.Contains(got, "] troupe restore --help\n") {
 			t.Errorf("got %q", got)
 		}
 	}
