@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"os"
 	"slices"
 	"time"
 
@@ -53,6 +54,8 @@ type AgentConfig struct {
 	WorkDir string
 	// BalancerDir is the work directory of the load balancer on this host; empty: there is none.
 	BalancerDir string
+	// OpenOutput opens a file to which a task has redirected its output; optional.
+	OpenOutput func(view.OutputFile) (*os.File, error)
 	// Volumes provides the archives of named volumes; optional.
 	Volumes Volumes
 	// Transfers sends the files of a volume to the agent that it is moved to, and authenticates that agent; optional.
@@ -201,7 +204,7 @@ func (a *Agent) prepare() {
 	a.common = common{
 		watch: web.NewWatch(a.counters.Add, a.config.Log), routes: web.NewRoutes("slave(1)"), fallback: a.config.Fallback, group: access.AgentEndpoints,
 		enforcesGrants: a.config.Access.EnforcesGrants,
-		build:          a.config.Build, flags: a.config.Flags, unused: a.config.Unused, files: files.NewTree(files.Join(a.view, logFile("/slave/log", a.config.LogFile))),
+		build:          a.config.Build, flags: a.config.Flags, unused: a.config.Unused, files: a.fileTree(),
 		processes: []string{"agent-garbage-collector(1)", "slave(1)", "task-status-update-manager(1)"},
 		metrics:   a.metrics, prometheus: metrics.Prometheus(a.Metrics, a.view.Timers.All()), timers: a.view.Timers.All(),
 		nodeCounters: a.config.Counters, nodeGauges: a.config.Gauges, guard: a.config.Access, observer: a.config.Observer,
@@ -328,4 +331,15 @@ func (a *Agent) endpoints() endpoints {
 		"/metrics/tasks", usageMetrics, "Resource usage of the tasks on this agent for Prometheus, with the names of cAdvisor.",
 		a.usage.Prometheus().ServeHTTP})
 	return all
+}
+
+func (a *Agent) fileTree() *files.Tree {
+	tree := files.NewTree(files.Join(a.view, logFile("/slave/log", a.config.LogFile)))
+	tree.Redirect = func(virtual string) (*os.File, error) {
+		if file := a.view.OutputFile(virtual); file != nil && a.config.OpenOutput != nil {
+			return a.config.OpenOutput(*file)
+		}
+		return nil, nil
+	}
+	return tree
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/detector"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/imagestore"
@@ -34,6 +35,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/docker"
 	"github.com/troupe-project/troupe/isolation/filesystem"
 	"github.com/troupe-project/troupe/isolation/gpu"
+	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/linux"
 	"github.com/troupe-project/troupe/isolation/namespaces"
@@ -244,6 +246,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Masters: func() (rest.Client, string) {
 			return rest.Client{HTTP: storedSecrets.masters.HTTP, Leader: storedSecrets.masters.Leader}, storedSecrets.token
 		},
+		OpenOutput:  outputOpener(config.WorkDir),
 		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
 		Connections: options.Network.Connections, CgroupRoot: options.Cgroups.Hierarchy, VolumeBytes: usage.Bytes,
@@ -387,4 +390,11 @@ func (o *AgentOptions) pageOf(master string) (string, error) {
 		return "https://" + master + "/", nil
 	}
 	return "http://" + master + "/", nil
+}
+
+// outputOpener returns api.AgentConfig.OpenOutput.
+func outputOpener(workDir string) func(view.OutputFile) (*os.File, error) {
+	return func(file view.OutputFile) (*os.File, error) {
+		return host.OpenRedirected(file.Path, file.User, file.IsRestricted, workDir)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -80,10 +81,30 @@ func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.
 	if spec.Tasks > 1 {
 		framework.SetGang(task, id)
 	}
-	if spec.Image == "" {
-		return framework.OnHosts(task, spec.Group, j.submission.Principal, j.submission.Confined)
+	if spec.Image != "" {
+		return framework.InGroup(task, spec.Group, j.submission.Confined)
 	}
-	return framework.InGroup(task, spec.Group, j.submission.Confined)
+	task, err := framework.OnHosts(task, spec.Group, j.submission.Principal, j.submission.Confined)
+	if err == nil { // OnHosts would refuse these reserved labels.
+		task.Labels.Labels = append(task.Labels.Labels, j.outputLabels(item, rank)...)
+	}
+	return task, err
+}
+
+// outputLabels names the files for the output, so that the agent can serve them; see package hosttask.
+func (j *job) outputLabels(item *pb.Item, rank int) (labels []*mesos.Label) {
+	keys := []string{"troupe.output_file", "troupe.error_file"}
+	for i, pattern := range []string{j.spec().Output, j.spec().Error} {
+		file, _ := pb.Expand(pattern, j.placeholders(item, rank)) // shellLine reports the error.
+		if file == "" || j.idles(rank) {
+			continue
+		}
+		if !path.IsAbs(file) {
+			file = j.spec().Directory + "/" + file
+		}
+		labels = append(labels, &mesos.Label{Key: &keys[i], Value: &file})
+	}
+	return labels
 }
 
 // peers returns the names by which the tasks of an attempt reach each other.

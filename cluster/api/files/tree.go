@@ -50,13 +50,15 @@ func (f Fixed) Shows(who rights.Set, _ string) bool { return who.SeesAll(rights.
 type Tree struct {
 	attachments Attachments
 	who         rights.Set
+	// Redirect opens a file that only appears to be in an attached directory, and returns nil for other paths; optional.
+	Redirect func(virtual string) (*os.File, error)
 }
 
 // NewTree returns a Tree with these attachments.
 func NewTree(attachments Attachments) *Tree { return &Tree{attachments: attachments} }
 
 // To returns the tree for a reader with the given permissions. Other files are reported as forbidden, not as missing.
-func (t *Tree) To(who rights.Set) *Tree { return &Tree{t.attachments, who} }
+func (t *Tree) To(who rights.Set) *Tree { return &Tree{t.attachments, who, t.Redirect} }
 
 // open opens a virtual path for reading. The caller must close it.
 func (t *Tree) open(virtual string) (*os.File, error) {
@@ -68,6 +70,11 @@ func (t *Tree) open(virtual string) (*os.File, error) {
 		}
 		if found && !t.attachments.Shows(t.who, virtual) {
 			return nil, fs.ErrPermission
+		}
+		if found && t.Redirect != nil {
+			if file, err := t.Redirect(virtual); file != nil || err != nil {
+				return orNotFound(file, err)
+			}
 		}
 		if found && real != "" {
 			return t.openAttached(prefix, real, strings.TrimPrefix(virtual[len(prefix):], "/"))

@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/hosttask"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -54,6 +55,30 @@ func (v *OfAgent) StoredRuns(wanted func(executor string) bool) iter.Seq[StoredR
 			}
 		}
 	}
+}
+
+// OutputFile is a file outside of a sandbox to which a task on the hosts' file system redirects its output.
+type OutputFile struct {
+	Path, User   string
+	IsRestricted bool
+}
+
+// OutputFile returns the file that a virtual path stands for; nil for ordinary paths.
+func (v *OfAgent) OutputFile(virtual string) *OutputFile {
+	if hosttask.OutputLabels[path.Base(virtual)] == "" {
+		return nil
+	}
+	sandbox, found := v.Attached(path.Dir(virtual))
+	if !found {
+		return nil
+	}
+	run := v.describe(sandbox)
+	for _, task := range run.Tasks {
+		if file := hosttask.OutputFile(task.Labels, path.Base(virtual)); file != "" && run.Owner != nil && run.Owner.Submitter != "" {
+			return &OutputFile{file, run.Owner.User, hosttask.IsRestricted(task.Labels)}
+		}
+	}
+	return nil
 }
 
 // describe returns the run of a sandbox from the history, or else from its checkpoint.
