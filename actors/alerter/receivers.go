@@ -44,7 +44,7 @@ func (a *Alerter) addReceiver(ctx actors.Context, add *alerts.AddReceiver) *aler
 	case former != nil && !former.belongsTo(add.Groups):
 		return refuse(statusConflict, "the name %s is taken; choose another one", name)
 	case former != nil && !add.Replace:
-		return refuse(statusConflict, "the receiver %s already exists; use --replace to change it", name)
+		return refuse(statusConflict, "the receiver %s already exists; change it with `troupe alert add --replace`", name)
 	}
 	for _, limit := range add.Limits {
 		count := uint32(0)

@@ -53,7 +53,7 @@ func (a *Alerter) setSilence(ctx actors.Context, request *alerts.SetSilence) *al
 	}
 	for _, group := range request.Groups {
 		if request.Seconds > 0 && others[group] >= maxSilences {
-			return refuse(statusConflict, "the group %s can have %d silences; end one with --for=0", group, maxSilences)
+			return refuse(statusConflict, "the group %s can have %d silences; end one with `troupe alert silence --for=0`", group, maxSilences)
 		}
 	}
 	for _, key := range former {

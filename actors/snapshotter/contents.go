@@ -68,7 +68,7 @@ func (s *Snapshotter) shrinkingTrouble(v *snapshots.Volume, series []*snapshots.
 	}
 	t.Since, t.Step = float64(since), reason.Do(reason.ListSnapshots, v.Name)
 	t.Text = fmt.Sprintf("%s has shrunk from %s to %s. The last snapshot with the data is from %s; `%s` "+
-		"restores it. If the files were removed on purpose, run `troupe snapshot accept %s`",
+		"restores it. If the files were removed on purpose, use `troupe snapshot accept %s`",
 		nounOf(v), units.FormatSize(before.Bytes), units.FormatSize(latest.Bytes), format(before.Time), before.RestoreCommand(), v.Name)
 	return t
 }

@@ -94,7 +94,7 @@ func TestRestoreWithoutTargetIsReported(t *testing.T) {
 	w := afterKitRestore(t, "", &snapshots.Recovery{})
 	w.expectTroubles()
 	w.wait(2 * restoreIdleTime)
-	w.expectTrouble("restore_unfinished", trouble.Severity_WARNING, "repeat it without --force")
+	w.expectTrouble("restore_unfinished", trouble.Severity_WARNING, "repeat it without forcing")
 }
 
 func TestHostPathIsReportedForADay(t *testing.T) {

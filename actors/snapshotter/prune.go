@@ -16,7 +16,7 @@ func (s *Snapshotter) refuseRemoval() string {
 	case s.settings().ReadOnly:
 		return readOnly
 	case s.settings().AppendOnly:
-		return "Troupe removes nothing from this repository, because it was set up with --append_only"
+		return "Troupe removes nothing from this repository, because it was set up with `troupe snapshot setup --append_only`"
 	case s.usurper() != nil:
 		return "another cluster has taken over the repository; see `troupe trouble`"
 	}
@@ -29,7 +29,7 @@ func (s *Snapshotter) refusePrune() string {
 	case reason != "":
 		return reason
 	case s.mayBeDamaged():
-		return "nothing is removed while the repository may be damaged; first run `troupe snapshot check`"
+		return "nothing is removed while the repository may be damaged; first use `troupe snapshot check`"
 	case len(s.storage.record.Missing) > 0:
 		return s.missingText()
 	}

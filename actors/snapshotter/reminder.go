@@ -60,7 +60,7 @@ func (r *reminder) troubles() []*trouble.Trouble {
 		Kind: "snapshots_missing", Severity: trouble.Severity_WARNING, Since: float64(r.since), Observer: kinds.Snapshotter,
 		Next: "troupe snapshot setup --help",
 		Text: "backups aren't set up, so the loss of a disk loses the data in its volumes and host paths. " +
-			"If the cluster needs no snapshots, run `troupe snapshot decline`",
+			"If the cluster needs no snapshots, use `troupe snapshot decline`",
 	}}
 }
 

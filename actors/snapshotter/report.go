@@ -104,13 +104,13 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 	if record.Recovery != nil && s.settings().Secret == "" && s.uptime >= restoreIdleTime {
 		found = append(found, &trouble.Trouble{
 			Kind: "restore_unfinished", Severity: trouble.Severity_WARNING, Since: float64(s.settings().Since), Next: "sudo troupe restore --kit=FILE",
-			Text: "`troupe restore --kit` was interrupted after it had restored the state, so no snapshots can be taken or restored; repeat it without --force",
+			Text: "`troupe restore --kit` was interrupted after it had restored the state, so no snapshots can be taken or restored; repeat it without forcing",
 		})
 	}
 	if record.Damage != "" {
 		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, reason.ListSnapshots, fmt.Sprintf(
 			"some snapshots in %s may not be restorable, none are removed, and new ones can fail. `troupe snapshot check` ends this problem if it finds no damage. "+
-				"Otherwise, first restore the volumes that need it, from earlier snapshots if necessary. Then repeat `sudo troupe snapshot setup` with a new --to and --kit, and keep the former kit: %s",
+				"Otherwise, first restore the volumes that need it, from earlier snapshots if necessary. Then repeat `sudo troupe snapshot setup --to=TARGET --kit=FILE` with a new target and kit, and keep the former kit: %s",
 			repository, record.Damage))
 	} else if s.catalog.incomplete != "" {
 		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, reason.CheckSnapshots,

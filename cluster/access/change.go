@@ -74,7 +74,7 @@ func (g *Guard) edit(r *http.Request, store *Store, dryRun bool, change func(*ed
 			return nil
 		}
 		if g.ownLevels(e.grants.limitBy(newGrantTable(true, grantees), who))["/"] < rights.Admin {
-			return invalid("after this change, %s would no longer be an admin of /; first run `troupe access grant %[1]s admin /`, or ask another admin", who.Name)
+			return invalid("after this change, %s would no longer be an admin of /; first use `troupe access grant %[1]s admin /`, or ask another admin", who.Name)
 		}
 		return nil
 	})

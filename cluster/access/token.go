@@ -51,7 +51,7 @@ func (g *Guard) CreateToken(r *http.Request, store *Store, name string, levels [
 	case !tokenName().MatchString(name):
 		return made, invalid("invalid name %q: expected at most 63 lowercase letters, digits, dots, underscores and hyphens", name)
 	case len(levels) == 0 || slices.ContainsFunc(levels, func(grant Grant) bool { return grant.Level == rights.None }):
-		return made, invalid("a token needs a level in at least one group, such as --deployer=/shop")
+		return made, invalid("a token needs a level in at least one group, as in `troupe token create --deployer=/shop`")
 	}
 	digest := sha256.Sum256([]byte(made.Secret))
 	token := &local.AccessToken{Digest: digest[:], Created: time.Now().Unix(), Creator: Name(r)}
@@ -69,7 +69,7 @@ func (g *Guard) CreateToken(r *http.Request, store *Store, name string, levels [
 		}
 		switch {
 		case exists:
-			return &ChangeError{http.StatusConflict, "the token " + name + " already exists; choose another name, or first run `troupe token revoke " + name + "`"}
+			return &ChangeError{http.StatusConflict, "the token " + name + " already exists; choose another name, or first use `troupe token revoke " + name + "`"}
 		case len(store.cache.Peek().tokens) >= mostTokens:
 			return invalid("the cluster has %d tokens, which is the limit; revoke unused ones with `troupe token revoke`", mostTokens)
 		}

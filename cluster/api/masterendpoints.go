@@ -104,7 +104,8 @@ func (m *Master) endpoints() endpoints {
 		{"/failed-agent", access.Needs(rights.RegisterAgent).In(access.ReadWrite), "POST reports why the agent of a host can't start: hostname and problem.",
 			m.explain.ServeFailedAgent},
 		{"/forget-service", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
-			"POST stops reporting a missing DNS server or instance of a framework: service=dns or service=FRAMEWORK, and host=NAME.", m.forgetService},
+			"POST stops reporting a missing DNS server or instance of a framework: service=dns or service=FRAMEWORK, and host=NAME. " +
+				"service=* also removes the missing master and load balancer of the host.", m.forgetService},
 		{"/change-masters", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
 			"POST adds a master to the built-in quorum or removes one: add or remove, with its host:port.", m.changeMasters},
 		{"/quorum", access.Needs(rights.ViewFlags).In(access.ReadOnly), "The state of the built-in quorum as this master knows it, without a redirect to the leader.",

@@ -254,28 +254,3 @@ func (m *Master) OtherLeader() string {
 	}
 	return net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort())))
 }
-
-// forgetService handles POST /forget-service, which Mesos doesn't have.
-func (m *Master) forgetService(w http.ResponseWriter, r *http.Request) {
-	if !m.ready(w, r) || !web.Allow(w, r, http.MethodPost) {
-		return
-	}
-	service, host := web.Query(r).Get("service"), web.Query(r).Get("host")
-	if service == "" || host == "" {
-		web.BadRequest("Expecting the query parameters 'service' and 'host'").Send(w)
-		return
-	}
-	var found bool
-	var err error
-	if m.config.ForgetService != nil {
-		found, err = m.config.ForgetService(r.Context(), service, host)
-	}
-	switch {
-	case err != nil:
-		web.Unavailable("failed to store the change; try again: " + err.Error()).Send(w)
-	case !found:
-		web.Refuse(http.StatusNotFound, "No service '"+service+"' is missing on '"+host+"'; `troupe trouble` shows the command for each missing service").Send(w)
-	default:
-		web.Empty(w, http.StatusOK)
-	}
-}

@@ -3,8 +3,10 @@ package secretstore
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -84,6 +86,34 @@ func (c Client) Delete(ctx context.Context, name string) error {
 
 // Names returns the sorted names that begin with a prefix.
 func (c Client) Names(ctx context.Context, prefix string) (names []string, err error) {
+	list, err := c.list(ctx, prefix)
+	for _, secret := range list.GetSecrets() {
+		names = append(names, secret.Name)
+	}
+	return names, err
+}
+
+// checkTimeout is how long a change waits for the result of Missing.
+const checkTimeout = 3 * time.Second
+
+// Missing returns those of the names that are certainly unknown. It returns none if no master responds, or if agents may have resolvers.
+func (c Client) Missing(ctx context.Context, names []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	list, err := c.list(ctx, "")
+	if err != nil || list.Resolvers {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		if slices.ContainsFunc(list.Secrets, func(secret *local.SecretInfo) bool { return secret.Name == name }) {
+			return true
+		}
+		_, err := c.Get(ctx, name) // The list omits the secrets that the service may not view.
+		return !errors.Is(err, ErrNotFound)
+	})
+}
+
+func (c Client) list(ctx context.Context, prefix string) (*local.SecretList, error) {
 	body, err := c.send(ctx, http.MethodGet, Path+"?prefix="+url.QueryEscape(prefix), nil)
 	if err != nil {
 		return nil, err
@@ -92,10 +122,7 @@ func (c Client) Names(ctx context.Context, prefix string) (names []string, err e
 	if err := codec.UnmarshalJSON(body, list); err != nil {
 		return nil, refuse(http.StatusBadGateway, "invalid response of the leading master: %v", err)
 	}
-	for _, secret := range list.Secrets {
-		names = append(names, secret.Name)
-	}
-	return names, nil
+	return list, nil
 }
 
 func pathOf(name string) string { return (&url.URL{Path: Path + "/" + name}).EscapedPath() }

@@ -17,23 +17,10 @@ import (
 // broken clusters with their own fetch function, and fail by throwing an error.
 func TestModules(t *testing.T) {
 	hosttest.Long(t)
-	node, err := exec.LookPath("node")
-	if err != nil {
-		hosttest.Need(t, "node")
-	}
+	node, folder := installModules(t)
 	scripts, err := filepath.Glob("testdata/*.js")
 	if err != nil || len(scripts) == 0 {
 		t.Fatal(scripts, err)
-	}
-	folder := t.TempDir()
-	modules, err := fs.Sub(embedded, "static")
-	for _, err := range []error{
-		err, os.CopyFS(folder, modules), os.CopyFS(folder, os.DirFS("testdata")),
-		os.WriteFile(filepath.Join(folder, "package.json"), []byte(`{"type": "module"}`), 0o644),
-	} {
-		if err != nil {
-			t.Fatal(err)
-		}
 	}
 	for _, script := range scripts {
 		t.Run(filepath.Base(script), func(t *testing.T) {
@@ -46,6 +33,25 @@ func TestModules(t *testing.T) {
 			}
 		})
 	}
+}
+
+// installModules returns the path of Node.js, and a folder with the modules and the scripts in testdata.
+func installModules(t *testing.T) (node, folder string) {
+	node, err := exec.LookPath("node")
+	if err != nil {
+		hosttest.Need(t, "node")
+	}
+	folder = t.TempDir()
+	modules, err := fs.Sub(embedded, "static")
+	for _, err := range []error{
+		err, os.CopyFS(folder, modules), os.CopyFS(folder, os.DirFS("testdata")),
+		os.WriteFile(filepath.Join(folder, "package.json"), []byte(`{"type": "module"}`), 0o644),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return node, folder
 }
 
 // Errors in a combined script name the module and its line, and the names in one module don't affect the others.

@@ -105,7 +105,7 @@ func TestMembers(t *testing.T) {
 
 	archive := filepath.Join(t.TempDir(), "db.tar")
 	c.expect(0, "saved", "volume backup shop/db-1 "+archive)
-	c.expect(1, "add --whole_set", "volume restore shop/db-1 --yes "+archive)
+	c.expect(1, "troupe volume restore --whole_set", "volume restore shop/db-1 --yes "+archive)
 	c.expect(0, "/shop/db-2@1 on", "volume restore shop/db-1 --whole_set "+archive)
 	expectStarts("db-1", "db-1 1 db-0,db-1,db-2,db-3 join b", "db-1 1 db-0,db-1,db-2,db-3 restored b")
 	c.expect(0, "1 /data/index.html", "exec -i=false shop/db-2 -- busybox wc -l /data/index.html")

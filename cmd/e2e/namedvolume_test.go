@@ -138,7 +138,7 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	rows("shop/db", "xxxx")
 
 	c.hosts["host1"].kill(syscall.SIGKILL) // Its task keeps running.
-	c.await("unreachable host host1(?s:.*)troupe volume restore /shop/data FILE --host=HOST", "why", "/shop/db")
+	c.await("unreachable host host1(?s:.*)troupe volume restore /shop/data --host=HOST .FILE", "why", "/shop/db")
 	c.await("volume /shop/data is on host1, which is not available", "trouble")
 	c.succeeds("ready on host2(?s:.*)/shop/data@1 on host1 is kept", "volume", "restore", "shop/data", backup, "--host=host2")
 	c.await("TASK_RUNNING +host2", "app", "show", "shop/db")
@@ -625,10 +625,10 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	b.awaitText("Named volumes", "/shop/data", "ready", "no limit")
 	c.hosts["host1"].kill(syscall.SIGKILL)
 	c.hosts["host2"].kill(syscall.SIGKILL)
-	b.awaitText("unavailable", "troupe volume restore /shop/data FILE")
+	b.awaitText("unavailable", "continue on another host with “Restore…”")
 	b.fits("volumes", os.Getenv("PICTURES"))
 	b.click("/shop/db")
-	b.awaitText("App /shop/db", "troupe volume restore /shop/data FILE")
+	b.awaitText("App /shop/db", "continue on another host with “Restore…”")
 	b.fits("app-volumes", os.Getenv("PICTURES"))
 	c.hosts["host1"].restart() // so that they end their tasks
 	c.hosts["host2"].restart()

@@ -399,7 +399,7 @@ func TestMembersAreRestoredFromSnapshots(t *testing.T) {
   healthChecks: [{protocol: COMMAND, command: {value: "test -s data/rows"}, intervalSeconds: 1}]}`)
 	c.run(0, "", "apply --yes db.yaml")
 	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /shop/db-0", "of /shop/db-1")
-	c.run(1, "", "volume restore shop/db-0 --snapshot=latest", "add --whole_set")
+	c.run(1, "", "volume restore shop/db-0 --snapshot=latest", "troupe volume restore --whole_set")
 	saveLast := func(member string) {
 		saved := time.Now().Unix()
 		eventually(t, "the next snapshot gets a later time", func() error { return errorUnless(time.Now().Unix() > saved) })

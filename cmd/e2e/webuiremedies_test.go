@@ -243,7 +243,7 @@ func TestWebUIFilesAndFormOfService(t *testing.T) {
 	b.await("the form has the command", `document.querySelector('dialog [name=cmd]')?.value === '["sleep","1000"]'`)
 	b.fill("secrets", "KEY=shop/none")
 	b.press("Deploy")
-	b.awaitText("there is no secret “shop/none”")
+	b.awaitText("Secrets: the secret shop/none doesn't exist; create it with “Secrets”.")
 	b.fill("secrets", "")
 	b.fill("cmd", `["sleep", "2000"]`)
 	b.fill("canaries", "1")

@@ -51,7 +51,7 @@ func TestWebUISnapshots(t *testing.T) {
 	b.fits("snapshots", os.Getenv("PICTURES"))
 	b.pressIn("/shop/data@1", "Use…")
 	b.press("Use")
-	b.awaitText("A task uses /shop/data. Stop its apps")
+	b.awaitText("Volume /shop/data is in use by /shop/db", "stop it first with “Scale…”")
 	c.succeeds("", "app", "stop", "shop/db")
 	b.press("Use")
 	b.awaitText("/shop/data@2")

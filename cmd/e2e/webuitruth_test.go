@@ -129,7 +129,7 @@ func TestWebUIListsAllItems(t *testing.T) {
 	b := openBrowser(t)
 	sh, master := batchShell(t)
 	sh(`troupe batch submit --array=1-12 --cpus=0.1 --mem=32 --wait -- sh -c 'echo result $TROUPE_BATCH_INDEX; test $TROUPE_BATCH_INDEX != 5' 2> /dev/null
-		troupe batch submit --array=1-2 --cpus=0.1 --mem=32 --output_file=out-%a --wait true`, "1\n2")
+		troupe batch submit --array=1-2 --cpus=0.1 --mem=32 --output_file=out-%a --wait -- sh -c 'echo written $TROUPE_BATCH_INDEX'`, "1\n2")
 	b.must("Page.navigate", map[string]any{"url": "http://" + master + "/#/tasks"}, nil)
 	b.awaitText("batch-1_7\t", "batch-1_12\t")
 	b.visit("#/batch/1")
@@ -143,6 +143,8 @@ func TestWebUIListsAllItems(t *testing.T) {
 	b.visit("#/batch/2")
 	b.awaitText("Items 2", "/out-1\n", "/out-2\n")
 	b.fits("batch-files", os.Getenv("PICTURES"))
+	b.click("stdout")
+	b.awaitText("written 1\n")
 }
 
 // A run that waits for the current one is shown, and Kill ends both. A deletion names the dependents.

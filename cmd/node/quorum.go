@@ -225,5 +225,8 @@ func (q *ownQuorum) missing(context.Context) (found []*trouble.Trouble) {
 	if int(now.Present) == all/2+1 {
 		found[0].Text += ", and if one more fails, none can lead"
 	}
+	if len(silent) > 0 {
+		found[len(found)-1].Text += " (if it is permanently lost, use `" + text.ShellLine("troupe", "masters", "remove", silent[0]) + "`)"
+	}
 	return found
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/local"
@@ -110,7 +111,8 @@ func (f *front) forgetService(ctx context.Context, service, host string) (found 
 	isVacant := len(records) > 0 && !slices.ContainsFunc(records, func(record *local.JoinedHost) bool { return isKnownAs(record, host) })
 	isRemoved := func(one trouble.Missing) bool {
 		name := parseServiceName(one.Name)
-		return (!one.Since.IsZero() || name.isInstance && isVacant) && name.service == service && name.host == host
+		isChosen := name.host == host && (name.service == service || service == api.AllServices)
+		return isChosen && (!one.Since.IsZero() || name.isInstance && isVacant)
 	}
 	all := term.All()
 	if !slices.ContainsFunc(all, isRemoved) {
@@ -187,7 +189,7 @@ func missingService(gone trouble.Missing) *trouble.Trouble {
 	if name.isInstance {
 		found.Kind, found.Text = "instance_missing", fmt.Sprintf("instance of %s on %s doesn't respond and can't take over", name.service, name.host)
 	}
-	found.Text += " (if it was removed, run `" + text.ShellLine("troupe", "forget", name.service, name.host) + "`)"
+	found.Text += " (if it was removed, use `" + text.ShellLine("troupe", "forget", name.service, name.host) + "`)"
 	found.Next = text.ShellLine("ssh", name.host, text.ShellLine("systemctl", "status", found.Unit))
 	return found
 }

@@ -290,10 +290,10 @@ var (
 	joinCommand  = regexp.MustCompile(`join \S+ --token=\S+`)
 	namedHost    = regexp.MustCompile(`\w+ \((10\.[\d.:]+)\)`)
 	agentAdvice  = regexp.MustCompile(`troupe ((?:reactivate|drain --mark_gone) [\w.-]+)`)
-	laterAdvice  = regexp.MustCompile(`When it has returned, run: .*`)
+	laterAdvice  = regexp.MustCompile(`When it has returned, use .*`)
 	wipeAdvice   = regexp.MustCompile(`troupe (app wipe /notes/(\w+) [\w.-]+)`)
 	cloneAdvice  = regexp.MustCompile(`(?:has a copy on|the machine at) (\S+) .* deleting WORK_DIR/meta/slaves/latest`)
-	volumeAdvice = regexp.MustCompile("`troupe volume restore (\\S+) FILE --host=HOST`")
+	volumeAdvice = regexp.MustCompile("`troupe volume restore (\\S+) --host=HOST \\(FILE")
 	listedCopy   = regexp.MustCompile(`(?:=N.:|;) (\S+) \(generation (\d+), [^)]*\)(, which is not available)?`)
 )
 

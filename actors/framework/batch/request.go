@@ -149,7 +149,7 @@ func (q *queue) addDependencies(who rights.Set, j *job) *pb.Refused {
 // chooseGroup completes the group of a new job, and checks the caller's level in it.
 func chooseGroup(who rights.Set, spec *pb.Job) *pb.Refused {
 	if groups := who.Groups(rights.Deployer); spec.Group == "" && len(groups) > 1 {
-		return refuse(statusInvalid, "the job needs one of your groups: %s; set --group", strings.Join(groups, ", "))
+		return refuse(statusInvalid, "the job needs one of your groups: %s; set it with `troupe batch submit --group=GROUP`", strings.Join(groups, ", "))
 	} else if spec.Group == "" && len(groups) == 1 {
 		spec.Group = groups[0]
 	}

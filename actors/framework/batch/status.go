@@ -144,13 +144,14 @@ const (
 
 func (q *queue) findTroubles(s *framework.Session) (found []*trouble.Trouble) {
 	byRole, reported := map[string]int{}, map[uint32]bool{}
-	report := func(j *job, kind string, severity trouble.Severity, format string, args ...any) {
-		if reported[j.id()] || byRole[j.role()] == maxTroubles {
-			return
+	report := func(j *job, kind string, severity trouble.Severity, format string, args ...any) *trouble.Trouble {
+		one := j.trouble(kind, severity, fmt.Sprintf(format, args...))
+		if !reported[j.id()] && byRole[j.role()] < maxTroubles {
+			reported[j.id()] = true
+			byRole[j.role()]++
+			found = append(found, one)
 		}
-		reported[j.id()] = true
-		byRole[j.role()]++
-		found = append(found, j.trouble(kind, severity, fmt.Sprintf(format, args...)))
+		return one
 	}
 	for r := range q.roles.Values() {
 		for l := range r.lines.Values() {
@@ -163,7 +164,8 @@ func (q *queue) findTroubles(s *framework.Session) (found []*trouble.Trouble) {
 	}
 	for a := range q.attempts.Values() {
 		if task := ordered.First(a.item().Tasks, isMissing); task != nil && a.job.spec().Image == "" {
-			report(a.job, "batch_unreachable", trouble.Severity_WARNING, "waits for the unreachable host %s, where it may still be running", task.Host)
+			const format = "waits for the unreachable host %s, where it may still be running"
+			report(a.job, "batch_unreachable", trouble.Severity_WARNING, format, task.Host).Hosts = []string{task.Host}
 		}
 	}
 	for _, j := range slices.Backward(q.endedWithin(s, failureShown)) {

@@ -47,7 +47,7 @@ func (j *job) validate() error {
 		broken  bool
 		message string
 	}{
-		{spec.Image != "" && len(spec.Script) > maxText, "the script of a job in an image exceeds 120 KB; run it from a folder of --upload"},
+		{spec.Image != "" && len(spec.Script) > maxText, "the script of a job in an image exceeds 120 KB; run it from an uploaded folder"},
 		{len(spec.Script) > maxScript, "the script exceeds 2 MB; put its data into files"},
 		{strings.Contains(spec.Script, "\x00"), "the script contains a null byte"},
 		{j.bytes-len(spec.Script) > maxJobSize, "the job exceeds 512 KB without its script; put its data into files"},

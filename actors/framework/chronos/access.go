@@ -70,7 +70,7 @@ func (c *Chronos) requireFor(level rights.Level, name string) *pb.Refused {
 func (c *Chronos) authorizeJob(job *pb.Job, level rights.Level) *pb.Refused {
 	if refused := c.require(level, job.Group()); refused != nil {
 		if job.Group() == "/" {
-			refused.Message += ". The variable TROUPE_GROUP, or `troupe job add --group`, puts a job into a group"
+			refused.Message += ". Put the job into a group with `troupe job add --group=GROUP`, or with its variable TROUPE_GROUP"
 		}
 		return refused
 	}

@@ -58,7 +58,7 @@ func (j *job) reasons(status *pb.JobStatus) (list []*reason.Reason) {
 		return list
 	}
 	if run := status.Past[len(status.Past)-1]; run.State != mesos.TaskState_TASK_FINISHED.String() {
-		result := strings.TrimSuffix(fmt.Sprintf("its last run, on %s, ended as %s: %s", run.Host, run.State, text.FirstLine(run.Message)), ": ")
+		result := strings.TrimSuffix(fmt.Sprintf("its last run, on %s, ended as %s: %s", hostOf(run), run.State, text.FirstLine(run.Message)), ": ")
 		list = append(list, reason.New("failed", name, result).OfTask(run.TaskId).Then("Show its output", reason.JobLogs, name))
 	}
 	return list

@@ -13,6 +13,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // room is the remaining part of an offer and the tasks to launch there.
@@ -97,6 +98,9 @@ func (c *Chronos) launch(s *framework.Session, j *job, wish *pb.Wish, scheduled 
 	run := &pb.Run{
 		Wish: wish, AgentId: offer.GetAgentId().GetValue(), Host: offer.GetHostname(),
 		State: mesos.TaskState_TASK_STAGING.String(), Launched: now.UnixMilli(),
+	}
+	if name := routing.HostName(offer.GetAttributes(), run.Host); name != run.Host {
+		run.HostName = name
 	}
 	for due := wish.Due + int64(wish.Vain); run.TaskId == "" || c.runs[run.TaskId] != nil || c.doomed.Has(run.TaskId) || j.hasRunID(run.TaskId); due++ {
 		run.TaskId = taskID(j.name(), due, wish)

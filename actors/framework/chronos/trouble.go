@@ -94,7 +94,7 @@ func (c *Chronos) overdue(j *job, now time.Time) *trouble.Trouble {
 	}
 	for _, run := range r.Runs {
 		if run.Started == 0 && run.Unreachable == 0 && isLate(run.Launched) {
-			return report(run.Launched, ": its run on "+run.Host+" hasn't started", run.Host)
+			return report(run.Launched, ": its run on "+hostOf(run)+" hasn't started", run.Host)
 		}
 	}
 	var due int64
@@ -115,6 +115,9 @@ func (c *Chronos) overdue(j *job, now time.Time) *trouble.Trouble {
 	return report(due, "")
 }
 
+// hostOf returns the name that users know for the host of a run.
+func hostOf(run *pb.Run) string { return cmp.Or(run.HostName, run.Host) }
+
 // failing reports a job that has no retries left since its last success. A job that was disabled by a user is not
 // reported.
 func (j *job) failing(disableAfter int32) *trouble.Trouble {
@@ -129,7 +132,7 @@ func (j *job) failing(disableAfter int32) *trouble.Trouble {
 		run := j.record.Past[i]
 		if one.Since == 0 {
 			end := termination.Stored(run.Termination, run.Message)
-			one.Text, one.Reason = one.Text+", last on "+run.Host, end.GetCause()
+			one.Text, one.Reason = one.Text+", last on "+hostOf(run), end.GetCause()
 			one.Quote(cmp.Or(run.Message, run.State), end.Summary(run.Message))
 			if run.Unreachable != 0 && run.State == mesos.TaskState_TASK_LOST.String() {
 				one.Hosts, one.Reason = []string{run.Host}, "agent_unreachable"

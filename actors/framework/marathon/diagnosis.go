@@ -100,6 +100,7 @@ func (d *diagnosis) ofApp() *pb.Diagnosis {
 	if isCause := d.isFailureCause(); isCause || a.hasFailedWithin(d.s, recently) && !d.hasEndedWell() {
 		d.explainFailure(isCause)
 	}
+	d.explainSecrets()
 	d.explainUnreachable(a.instances)
 	d.explainProgress()
 	return &pb.Diagnosis{Id: d.id, Summary: summary + ".", Reasons: d.reasons}

@@ -256,7 +256,7 @@ func (m *Marathon) checkDomains(p *refusal.Problems, changes []definition.Change
 			case rival != "":
 				p.Add(at, "%s overlaps with a domain of %s; only apps of one group can share a domain", spec.Key(), m.describeOwner(rival))
 			case spec.IsWildcard() && c.After.Labels[pb.CertificateLabel] == "" && !strings.HasSuffix(spec.Name, ".localhost"):
-				p.Add(at, "'%s': a wildcard needs your own certificate; set it with --certificate", spec.Name)
+				p.Add(at, "'%s': a wildcard needs your own certificate; set it with `troupe app update --certificate=SECRET`", spec.Name)
 			case !spec.Redirect:
 				checkDomainPort(p, c.After, spec)
 			case ingress.RedirectTarget(specs) == "" || strings.HasPrefix(ingress.RedirectTarget(specs)+"/", spec.Name+"/"):
@@ -300,7 +300,7 @@ func checkDomainPort(p *refusal.Problems, definition *pb.App, spec ingress.Domai
 	case spec.Port == "" && len(definition.Tcp) > 0:
 		p.Add(at, "%s has no use, because the app has neither a port for HTTP nor tls: true in tcp; add one of these", spec.Name)
 	case spec.Port == "":
-		p.Add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port or, in a Compose file, expose", spec.Name)
+		p.Add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one with `troupe app update --port=PORT` or, in a Compose file, with expose", spec.Name)
 	default:
 		p.Add(at, "%s: the app has no TCP port '%s' that a load balancer can reach; expected the number or name of one of its ports", spec.Name, spec.Port)
 	}

@@ -185,7 +185,7 @@ func (m *Marathon) coverageNotes(a *app) []*pb.ScalingNote {
 	}
 	switch {
 	case a.current().GetInstances() == 0:
-		notes = append(notes, scalingNote("no_agents", "no such agent has been offered", "Compare its constraints with the agents' attributes: troupe agents"))
+		notes = append(notes, scalingNote("no_agents", "no such agent has been offered", "Compare its constraints with the agents' attributes in `troupe agents`."))
 	case a.coverage.uncovered.Len() > 0 && a.queue.ready():
 		notes = append(notes, scalingNote("agents_uncovered", "it has no instance on "+a.uncoveredText(),
 			"Give the app a higher priority, so that other instances make room. Reactivate or drain a deactivated agent."))

@@ -46,10 +46,10 @@ func (m *Marathon) healthNotes(a *app) (notes []*pb.ScalingNote) {
 			text = "the members " + strings.Join(names, ", ") + " aren't healthy"
 		}
 		notes = append(notes, scalingNote("members_unhealthy", text+values.IfText(a.lacksMajority(), ", so it has no majority"),
-			"Explain a member: troupe why "+appid.Member(a.id(), numbers[0])))
+			"See `troupe why "+appid.Member(a.id(), numbers[0])+"`."))
 	}
 	if problem := m.primaryProblem(a); problem != "" {
-		notes = append(notes, scalingNote("primary_unclear", problem, "The database chooses its primary. Show its output: troupe app logs "+a.id()))
+		notes = append(notes, scalingNote("primary_unclear", problem, "The database chooses its primary. See `troupe app logs "+a.id()+"`."))
 	}
 	return notes
 }

@@ -105,7 +105,7 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) ([
 		}
 	}
 	planned, refused := m.planOperation(s, msg)
-	if refused != nil {
+	if refused = cmp.Or(refused, m.refuseMissingSecrets(msg)); refused != nil {
 		return nil, nil, refused
 	}
 	op, refused := operation.New(msg, planned, appsView{m, s})

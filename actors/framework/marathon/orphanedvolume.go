@@ -82,7 +82,7 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 		replaced, taskID, reservation = elsewhere, elsewhere.taskID, elsewhere.record.GetReservation()
 	} else if others := a.awaiting(); others > 0 && (replaced == nil || others > max(1, a.queue.missing)) {
 		return refusal.Conflict("App %s has other volumes without a task, which it might use instead of %s. Scale it up until it uses those that exist, "+
-			"and repeat this command; if the host of one is lost, first run `troupe drain --mark_gone`", appID, g.Name)
+			"and repeat this command; if the host of one is lost, first use `troupe drain --mark_gone`", appID, g.Name)
 	}
 	if refused := m.volumeView().RefuseUsed(g); refused != nil {
 		return refused

@@ -281,7 +281,7 @@ func (m *Marathon) priorityNotes(s *framework.Session, a *app) (notes []*pb.Scal
 	case waits && a.queue.recentAttempts().failedOn != "":
 		notes = append(notes, scalingNote("preemption_failed",
 			fmt.Sprintf("the room that was made on %s was not offered; the next attempt is at %s", a.queue.attempts.failedOn, values.TimeText(a.queue.attempts.next)),
-			"Another framework took the room, the role's quota is used up, or the agent is deactivated: troupe roles, troupe agents"))
+			"Another framework took the room, the role's quota is used up, or the agent is deactivated; see `troupe roles` and `troupe agents`."))
 	case waits && a.preemptedInVain(s.Now()):
 		next := parseMoment(a.record.LastPreemption.GetTimestamp()).time().Add(definition.PauseAfterFailure)
 		notes = append(notes, scalingNote("preemption_paused", "an instance has failed since its last preemption; the next one is possible at "+values.TimeText(next),

@@ -128,12 +128,12 @@ func (m *Marathon) resumptionProblem(a *app) string {
 		if !isKnown || i.record.GetUnconfirmed() || !m.lacksVolumes(i) { // Unconfirmed volumes are created again.
 			continue
 		}
-		wipe := fmt.Sprintf("troupe app wipe %s %s", a.id(), i.taskID)
+		wipe := fmt.Sprintf("`troupe app wipe %s %s`", a.id(), i.taskID)
 		if definition.IsPod(a.current()) {
-			wipe = fmt.Sprintf("DELETE /v2/pods%s::instances/%s?wipe=true", a.id(), i.taskID)
+			wipe = fmt.Sprintf("`DELETE /v2/pods%s::instances/%s?wipe=true`", a.id(), i.taskID)
 		}
 		return fmt.Sprintf("no connected agent has the volumes of its instance on %s. If that host is down, bring it back. "+
-			"If the volumes were deleted, `%s` gives up the instance and its data", i.agent.Host, wipe)
+			"If the volumes were deleted, %s gives up the instance and its data", i.agent.Host, wipe)
 	}
 	waiting := a.queue.resumable()
 	if len(waiting) <= a.queue.missing {

@@ -121,7 +121,7 @@ func (m *Marathon) checkRestrictionsStay(changes []definition.Change) *pb.Refuse
 			isReplaced := c.ID == restored.ID || restored.Before == nil && c.After == nil
 			if restored.After != nil && c.Before != nil && isReplaced && losesProtection(c.Before, restored.After) {
 				return refusal.Conflict("the previous definition of %s is less restricted. Apply a corrected definition. "+
-					"To give up the new restrictions instead, such as a password: troupe app cancel %s", restored.ID, c.ID)
+					"To give up the new restrictions instead, such as a password, use `troupe app cancel %s`", restored.ID, c.ID)
 			}
 		}
 	}

@@ -343,7 +343,7 @@ func (m *Marathon) waitReason(r *run) string {
 	if !earlier.absent {
 		return "the previous release is being stopped on " + other.Host
 	}
-	return fmt.Sprintf("the previous release may still be running on %s; if that host is permanently lost, run `troupe drain --mark_gone %s`", other.Host, other.AgentId)
+	return fmt.Sprintf("the previous release may still be running on %s; if that host is permanently lost, use `troupe drain --mark_gone %s`", other.Host, other.AgentId)
 }
 
 // stopRunsOf stops the runs of a deleted app.

@@ -99,6 +99,21 @@ func (d *diagnosis) explainEarlierCheck(instances []*instance) {
 	}
 }
 
+// explainSecrets adds the secrets that have changed with the latest version of an app whose instances fail.
+func (d *diagnosis) explainSecrets() {
+	if reason.Obstacle(d.reasons) == nil || reason.Find(d.reasons, appstate.CheckFails, appstate.Failed) == nil {
+		return
+	}
+	versions := d.historyOf(d.a).Versions
+	if len(versions) < 2 {
+		return
+	}
+	for _, name := range (appsView{d.Marathon, d.s}).ChangedSecrets(d.id, versions[1].GetVersion()) {
+		d.note("secret_changed", "the secret "+name+" has changed since the app's previous version").
+			Then("If the new value is wrong, restore the former one", reason.RestoreSecret, name)
+	}
+}
+
 // explainFailure adds the last failure, if there is one.
 func (d *diagnosis) explainFailure(isBlocking bool) {
 	last, id := d.status.LastFailure, d.a.id()

@@ -28,7 +28,7 @@ func (m *Marathon) outdatedText(a *app, g *pb.VolumeRecord) string {
 	case slices.ContainsFunc(a.instances, func(i *instance) bool { return !m.lacksVolumes(i) }):
 		advice = "To keep its volumes without a name, stop it and apply the latest definition with another ID"
 	default:
-		advice = fmt.Sprintf("Run `troupe app delete %s`, which gives up its volumes without a name, and then apply the latest definition", a.id())
+		advice = fmt.Sprintf("Use `troupe app delete %s`, which gives up its volumes without a name, and then apply the latest definition", a.id())
 	}
 	finding := "is outdated, probably from a backup: a later"
 	if a.definition().GetVersionInfo().GetLastConfigChangeAt() > g.Seen.WriterVersion { // It was changed while the volume's host was away.
@@ -51,13 +51,13 @@ func orphanAdvice(def *pb.App, g *pb.VolumeRecord) string {
 	case def.GetInstances() == 0:
 		return "first run " + use
 	case def.GetInstances() == 1:
-		return fmt.Sprintf("%s. To use both, run that `volume use` and `troupe app scale %s 2` instead", exchangeAdvice(def.GetId(), use), def.GetId())
+		return fmt.Sprintf("%s. To use both, only choose the data, and add an instance with `troupe app scale %s 2`", exchangeAdvice(def.GetId(), use), def.GetId())
 	}
 	return "run " + use + ", and add an instance"
 }
 
 func exchangeAdvice(id, use string) string {
-	return fmt.Sprintf("run `troupe app scale %s 0`, %s and `troupe app scale %[1]s 1`, which keeps the present volume as orphaned", id, use)
+	return fmt.Sprintf("stop the app with `troupe app scale %s 0`, choose the data with %s, and start it with `troupe app scale %[1]s 1`, which keeps the present volume as orphaned", id, use)
 }
 
 // userOfOther returns the instance that runs on another copy of an orphaned volume; nil if there is none.
@@ -149,7 +149,7 @@ func (m *Marathon) unusedVolumeEffects(c definition.Change) (effects []*pb.Volum
 	for _, g := range m.orphansOf(c.ID) {
 		switch {
 		case c.Before == nil && definition.Resident(c.After) && !definition.IsPod(c.After):
-			warn(g, "starts on empty volumes instead of the orphaned %s on %s; to use that one, create the app with 0 instances, and run `troupe volume use`", g.Name, g.Host)
+			warn(g, "starts on empty volumes instead of the orphaned %s on %s; to use that one, create the app with 0 instances, and choose it with `troupe volume use`", g.Name, g.Host)
 		case c.Before == nil:
 			warn(g, "starts without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.After, g))
 		case added > 0:

@@ -46,7 +46,7 @@ func (d *diagnosis) explainWait(q *demand) {
 	blocker := d.blockingInstance(q)
 	if blocker != nil {
 		blocker.Text += ", and its upgradeStrategy stops none before a new one is ready"
-		d.reasons = append(d.reasons, blocker.Advise(blocker.Advice+", and apply it with --force"))
+		d.reasons = append(d.reasons, blocker.Advise(blocker.Advice+", and replace the deployment with `troupe app update --force` or `troupe apply --force`."))
 	}
 	if q.offers.Processed == 0 && q.coverage() == nil { // An app with everyAgent counts only the offers of agents without an instance.
 		d.block("no_offers", "Marathon has received no offers for it").

@@ -42,6 +42,8 @@ type Config struct {
 	Certificate func(context.Context, *pb.CertificateName) ([]byte, error)
 	// Passwords returns a secret in the format of htpasswd for an app of a group. It is required if apps have passwords.
 	Passwords func(ctx context.Context, name, group string, confined bool) ([]byte, error)
+	// MissingSecrets returns those of the names for which no agent could get a value; optional.
+	MissingSecrets func(ctx context.Context, names []string) []string
 }
 
 // Gateway is the handler of the API. Create it with New.

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // operations handles /v2/operations, /v2/operations/ID and /v2/operations/ID/parts/N/resume, which Marathon doesn't have.
@@ -142,6 +144,9 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	if ok && request.Settings.MinRunningTime == nil {
 		request.Settings.MinRunningTime = durationpb.New(defaultMinRunningTime)
 	}
+	if ok && kind == pb.StartOperation_CHANGE {
+		request.MissingSecrets = g.missingSecrets(r.Context(), request.Changes)
+	}
 	if ok && request.DryRun {
 		access.NoteChange(r, false)
 		if kind == pb.StartOperation_ROLLBACK {
@@ -154,6 +159,19 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		access.Note(r, slices.DeleteFunc(append(named, body.Group, request.Revision.GetGroup()), func(id string) bool { return id == "" })...)
 		g.sendOperation(w, r, http.StatusCreated, request)
 	}
+}
+
+func (g *Gateway) missingSecrets(ctx context.Context, changes []*pb.AppChange) []string {
+	var names []string
+	for _, change := range changes {
+		for _, secret := range change.App.GetSecrets() {
+			names = append(names, secrets.Name(secret.GetSource()))
+		}
+	}
+	if len(names) == 0 || g.config.MissingSecrets == nil {
+		return nil
+	}
+	return g.config.MissingSecrets(ctx, slices.Compact(slices.Sorted(slices.Values(names))))
 }
 
 func (g *Gateway) sendOperation(w http.ResponseWriter, r *http.Request, status int, call proto.Message) {

@@ -3,7 +3,8 @@
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {ago, capital, time} from './format.js';
-import {badge, button, heading, withCommands} from './parts.js';
+import {badge, button, heading} from './parts.js';
+import {prose} from './prose.js';
 import {read, send} from './request.js';
 import {groupsWith, levelNames, mayAnywhere, mayIn} from './rights.js';
 import {table} from './table.js';
@@ -82,7 +83,7 @@ export function accessPage() {
     leave() { remarks = ''; },
     show: (changed) => [
       heading('Access', undefined, mayAnywhere('admin') && [button('Grant access…', () => set()), button('Create token…', create)]),
-      h('div', {role: 'status'}, remarks && h('p', {class: 'notice hint'}, withCommands(remarks))),
+      h('div', {role: 'status'}, remarks && h('p', {class: 'notice hint'}, prose(remarks))),
       created && h('p', {class: 'notice hint'}, 'Copy this line into a file for --credential. It can’t be shown again.\n', h('code', null, created)),
       grants && table({
         title: 'Grants', rows: grants, changed, text: (grant) => `${grant.principal} ${grant.level} ${grant.group}`,

@@ -5,6 +5,7 @@ import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {measured} from './format.js';
 import {at, read, request, send, submit} from './request.js';
+import {may} from './rights.js';
 import {servicesOf} from './services.js';
 
 /** @typedef {import('./cluster.js').Agent} Agent */
@@ -87,14 +88,21 @@ export const drain = (agent) => ask({
 });
 
 /** @param {{id: string, host: string}} lost */
-export const removeLost = ({id, host}) => ask({
-  title: `Remove ${host}?`, danger: true, button: 'Remove',
-  about: 'Its tasks count as lost, and are started elsewhere. Make sure that the host is off, or they run twice. If it returns, it gets a new agent ID.',
-  async act() {
-    await send('POST', '/drain', {agent_id: {value: id}, mark_gone: true});
-    location.hash = '#/agents';
-  },
-});
+export function removeLost({id, host}) {
+  let isGone = false;
+  ask({
+    title: `Remove ${host}?`, danger: true, button: 'Remove',
+    about: 'Its tasks count as lost, and are started elsewhere. Make sure that the host is off, or they run twice. If it returns, it gets a new agent ID. ' +
+      'To also revoke its credentials, run `troupe host remove --lost` instead.',
+    fields: may('START_MAINTENANCE', 'STOP_MAINTENANCE') &&
+      field('services', 'Also remove its master, and stop expecting its load balancer and other services', {type: 'checkbox', checked: true}),
+    async act(values) {
+      isGone ||= !!await send('POST', '/drain', {agent_id: {value: id}, mark_gone: true});
+      if (values.has('services')) await send('POST', `/forget-service?${new URLSearchParams({service: '*', host})}`);
+      location.hash = '#/agents';
+    },
+  });
+}
 
 /** @param {Agent} agent */
 export const deactivate = (agent) => ask({

@@ -2,9 +2,6 @@
 
 import {hidden, lines, pairs, unlessSame} from './definition.js';
 import {field, typed} from './dialog.js';
-import {apart} from './parts.js';
-import {read} from './request.js';
-import {mayIn} from './rights.js';
 
 const domainLabel = 'TROUPE_DOMAIN';
 
@@ -24,9 +21,9 @@ const secretVariables = (app) => Object.fromEntries(Object.entries(select(app.en
 /** @param {any} volume */
 const isNamed = (volume) => !!volume.persistent?.name;
 
-/** Returns lines in the format of the flag --volume. @param {any} app @returns {string} */
-const volumeLines = (app) => (app.container?.volumes ?? []).filter(isNamed).map((/** @type {any} */ {persistent: {name, size}, containerPath, mode}) =>
-  [name, containerPath, size > 0 && `${size}MB`, mode === 'RO' && 'ro'].filter(Boolean).join(':')).join('\n');
+/** Returns lines such as data:/data:2048MB. @param {any} app @returns {string} */
+const volumeLines = (app) => (app.container?.volumes ?? []).filter(isNamed).map((/** @type {any} */ {persistent: {name, size, shared}, containerPath, mode}) =>
+  [name, containerPath, size > 0 && `${size}MB`, mode === 'RO' && 'ro', shared && 'shared'].filter(Boolean).join(':')).join('\n');
 
 /** Arguments, which Compose services have, are a list in JSON, as in a Dockerfile. @param {any} app */
 export const commandField = (app) => field('cmd', 'Command', {
@@ -48,7 +45,7 @@ export function commandFrom(values, app) {
 
 /** @param {any} app */
 export const canaryFields = ({upgradeStrategy: {canary} = {}}) => [
-  field('canaries', 'Canaries', {type: 'number', min: 0, value: canary ? canary.instances ?? 1 : '', hint: 'Additional instances that try an update first. Empty: none.'}),
+  field('canaries', 'Canaries', {path: '/upgradeStrategy/canary', type: 'number', min: 0, value: canary ? canary.instances ?? 1 : '', hint: 'Additional instances that try an update first. Empty: none.'}),
   field('promotion', 'Promote after seconds', {type: 'number', min: 0, step: 'any', value: canary?.promoteAfterSeconds ?? '', hint: 'Empty: wait for “Promote…”.'}),
 ];
 
@@ -61,19 +58,10 @@ export function applyCanaries(values, definition) {
   if (instances || former) definition.upgradeStrategy = instances ? {...strategy, canary} : strategy;
 }
 
-/** Refuses new references to secrets that the master doesn't have, because no instance would start. @param {any} app @param {any} former */
-export async function checkSecrets(app, former) {
-  const sourcesOf = (/** @type {any} */ {secrets = {}}) => Object.values(secrets).map(({source}) => String(source).replace(/^\//, ''));
-  const added = sourcesOf(app).filter((name) => !sourcesOf(former).includes(name) && mayIn('viewer', `/${name}`));
-  if (apart || added.length === 0) return;
-  const {secrets = [], resolvers} = await read('/secrets'); // Resolvers on the agents have secrets of their own.
-  const unknown = added.find((name) => !secrets.some((/** @type {any} */ secret) => secret.name === name));
-  if (unknown !== undefined && !resolvers) throw new Error(`Secrets: there is no secret “${unknown}”. Create it on the page “Secrets” first.`);
-}
-
 /** @param {any} app */
 export const domainField = (app) => field('domain', 'Domain', {
-  value: app.labels?.[domainLabel] ?? '', placeholder: 'shop.example.com', hint: 'Served by HTTPS; you accept the terms of the certificate authority. Separate several by commas.',
+  value: app.labels?.[domainLabel] ?? '', path: `/labels/${domainLabel}`, placeholder: 'shop.example.com',
+  hint: 'Served by HTTPS; you accept the terms of the certificate authority. Separate several by commas.',
 });
 
 /** @param {any} app */
@@ -84,7 +72,8 @@ export const variableFields = (app) => [
 
 /** @param {any} app */
 export const volumeAndLabelFields = (app) => [
-  field('volumes', 'Volumes', {rows: 3, value: volumeLines(app), spellcheck: 'false', placeholder: 'data:/var/lib/postgresql/data:2GB', hint: 'NAME:PATH, optionally with :SIZE and :ro.'}),
+  field('volumes', 'Volumes', {rows: 3, value: volumeLines(app), spellcheck: 'false', placeholder: 'data:/var/lib/postgresql/data:2GB', path: '/container/volumes',
+    hint: 'NAME:PATH, optionally with :SIZE, :ro and :shared.'}),
   field('labels', 'Labels', {rows: 3, value: lines(otherLabels(app)), spellcheck: 'false', placeholder: 'team=shop', hint: hidden(otherLabels(app))}),
 ];
 
@@ -119,10 +108,11 @@ export function applyVolumes(values, definition, app) {
   /** @type {any[]} */
   const former = app.container?.volumes ?? [];
   const named = entered.map((line) => {
-    const [, name, path, size, unit, readOnly] = /^([^:]+):([^:]+)(?::(\d+)([MGT])B)?(:ro)?$/.exec(line) ?? [];
+    const [, name, path, size, unit, readOnly, shared] = /^([^:]+):([^:]+)(?::(\d+)([MGT])B)?(:ro)?(:shared)?$/.exec(line) ?? [];
     if (!name) throw new Error(`Volumes: expected lines such as data:/var/lib/postgresql/data:2GB, not “${line}”.`);
     const volume = former.find((one) => isNamed(one) && one.containerPath === path);
     const persistent = {...volume?.persistent, name, ...size && {size: Number(size) * 1024 ** 'MGT'.indexOf(unit)}};
+    if (shared || persistent.shared) persistent.shared = !!shared;
     return {...volume, containerPath: path, mode: readOnly ? 'RO' : 'RW', persistent};
   });
   definition.container = {type: 'MESOS', ...definition.container, volumes: [...definition.container?.volumes?.filter((/** @type {any} */ one) => !isNamed(one)) ?? [], ...named]};

@@ -1,6 +1,6 @@
 // Actions for apps and groups. All require a confirmation.
 
-import {applyCanaries, applyVolumes, canaryFields, checkSecrets, commandField, commandFrom, domainField, labelsFrom, variableFields, variablesFrom, volumeAndLabelFields} from './appfields.js';
+import {applyCanaries, applyVolumes, canaryFields, commandField, commandFrom, domainField, labelsFrom, variableFields, variablesFrom, volumeAndLabelFields} from './appfields.js';
 import {plan} from './changes.js';
 import {define} from './definition.js';
 import {ask, field, later, typed} from './dialog.js';
@@ -112,8 +112,8 @@ export const useVersion = (app, definition) => ask({
 const formOf = (app, made) => [
   h('div', {class: 'fields'},
     field('id', 'ID', {value: app.id, required: true, readonly: made, placeholder: '/shop/web', hint: made ? undefined : 'Use slashes to place the app in a group.'}),
-    field('image', 'Image', {value: app.container?.docker?.image ?? '', placeholder: 'nginx:1.29', hint: 'Empty: run the command without an image.'}),
-    field('port', 'Port', {type: 'number', min: 1, max: 65535, value: app.container?.portMappings?.[0]?.containerPort || '', placeholder: '80', hint: 'Of the program in the image. A port on the host of each instance leads there.'})),
+    field('image', 'Image', {path: '/container/docker/image', value: app.container?.docker?.image ?? '', placeholder: 'nginx:1.29', hint: 'Empty: run the command without an image.'}),
+    field('port', 'Port', {path: '/container/portMappings', type: 'number', min: 1, max: 65535, value: app.container?.portMappings?.[0]?.containerPort || '', placeholder: '80', hint: 'Of the program in the image. A port on the host of each instance leads there.'})),
   commandField(app),
   h('div', {class: 'fields'},
     !isComputed(app) && field('instances', 'Instances', {type: 'number', min: 0, value: app.instances ?? 1, required: true}),
@@ -122,7 +122,7 @@ const formOf = (app, made) => [
     field('disk', 'Disk in MB', {type: 'number', min: 0, step: 'any', value: app.disk ?? 0})),
   h('div', {class: 'fields'},
     domainField(app),
-    field('health', 'HTTP health check path', {value: app.healthChecks?.find((/** @type {any} */ check) => check.path)?.path ?? '', placeholder: '/', hint: 'Empty: no health check.'})),
+    field('health', 'HTTP health check path', {path: '/healthChecks', value: app.healthChecks?.find((/** @type {any} */ check) => check.path)?.path ?? '', placeholder: '/', hint: 'Empty: no health check.'})),
   h('div', {class: 'fields'}, canaryFields(app)),
   h('div', {class: 'fields'}, variableFields(app)),
   h('div', {class: 'fields'}, volumeAndLabelFields(app)),
@@ -154,9 +154,9 @@ export function fromForm(values, app) {
     delete made.networks;
   }
   if (image && !made.networks && (app.confined || confines())) made.networks = app.networks ?? [{mode: 'container/bridge'}];
-  const needsPort = text('domain') !== (app.labels?.TROUPE_DOMAIN ?? '') && text('domain').split(',').some((domain) => /^[^:]+$/.test(domain));
-  if (image && needsPort && !port && !made.container.portMappings?.length && !app.portDefinitions?.length) {
-    throw new Error('Port: enter the port of the program in the image, so that requests for the domain reach it.');
+  if (image && !port && text('domain') && !app.labels?.TROUPE_DOMAIN) { // The image wouldn't listen on the port that Marathon adds by default.
+    if (made.networks?.some((/** @type {any} */ {mode}) => mode !== 'host')) made.container.portMappings ??= [];
+    else made.portDefinitions ??= [];
   }
   applyVolumes(values, made, app);
   applyCanaries(values, made);
@@ -177,7 +177,6 @@ export const create = () => define({}, {
     return plan(app);
   },
   async act(app, values) {
-    await checkSecrets(app, {});
     const {parts: [{targets: [{id}]}]} = await operate(values, {kind: 'create', definitions: [app]});
     location.hash = `#/apps${id}`;
   },
@@ -191,9 +190,6 @@ export async function edit(app) {
   define(definition, {
     title: `Edit ${id}`, button: 'Deploy', form: (changed) => formOf(changed, true), fromForm, more: force(app),
     plan: (changed) => plan({...changed, id}, base),
-    async act(changed, values) {
-      await checkSecrets(changed, definition);
-      await operate(values, {kind: 'put', base, definitions: [{...changed, id}]}, '&partialUpdate=false');
-    },
+    act: (changed, values) => operate(values, {kind: 'put', base, definitions: [{...changed, id}]}, '&partialUpdate=false'),
   });
 }

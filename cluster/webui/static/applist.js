@@ -82,8 +82,8 @@ function appTable(title, apps, changed) {
       {title: 'Image', cell: (app) => shortImage(imageOf(app)), by: imageOf},
       {title: 'Domain', cell: (app) => domainsOf(app).map((name) => h('div', null, name)), by: (app) => domainsOf(app)[0]},
       {title: 'CPUs', number: true, cell: (app) => number(app.cpus * app.instances), by: (app) => app.cpus * app.instances},
-      {title: 'Memory', number: true, by: (app) => app.mem * app.instances,
-        cell: (app) => [memory.has(taskName(app.id)) && h('span', null, `${bytes(memory.get(taskName(app.id)) ?? 0)} of `), megabytes(app.mem * app.instances)]},
+      {title: 'Requested memory', number: true, by: (app) => app.mem * app.instances,
+        cell: (app) => [megabytes(app.mem * app.instances), memory.has(taskName(app.id)) && h('small', {class: 'hits'}, `${bytes(memory.get(taskName(app.id)) ?? 0)} used`)]},
     ],
   });
 }

@@ -15,6 +15,7 @@ import {ago, amounts, amountsText, measured, number, seconds, stateKind} from '.
 import {instanceTable, memberTable, portLinks} from './instances.js';
 import {appPath, failingTask, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {badge, breakable, button, facts, heading, link, logsOf, missing, notice, ofCluster, outputLinks} from './parts.js';
+import {prose} from './prose.js';
 import {instructions, reasonList} from './reasons.js';
 import {ifAbsent, read, send} from './request.js';
 import {promote, runTable} from './rollout.js';
@@ -58,7 +59,7 @@ function failures(app, framework, errors, advice) {
   const old = app.tasks?.filter((task) => task.state === 'TASK_RUNNING' && !current.includes(task.version)).length ?? 0;
   const wasKilled = last.state === 'TASK_KILLED' && !hasFailed(app);
   const text = [h('strong', null, wasKilled ? 'An instance was killed ' : count > 1 ? `${number(count)} failures, the last one ` : 'Last failure '),
-    ago(seconds(last.timestamp)), ` on ${hostName(last.host)}: `, h('bdi', null, last.message || last.state), ' ',
+    ago(seconds(last.timestamp)), ` on ${hostName(last.host)}: `, h('bdi', null, prose(last.message || last.state)), ' ',
     outputLinks(framework, last.slaveId, last.taskId)];
   return !hasFailed(app) ? h('p', {class: 'empty'}, text) : notice(text, errors && ['\n', h('code', null, errors)],
     old > 0 && `\n${number(old)} ${old === 1 ? 'instance of the previous version is' : 'instances of the previous version are'} still running.`,
@@ -170,7 +171,7 @@ export function oneApp(id) {
       diagnosis = app.diagnosis;
       framework ||= info?.frameworkId;
       versions = history;
-      unused = unusedVolumes.map((/** @type {string} */ text) => `Warning: ${text.replaceAll('`', '')}.`).join(' ');
+      unused = unusedVolumes.map((/** @type {string} */ text) => `Warning: ${text}.`).join(' ');
       rollout = app.rollout ?? {};
       [names, domains, served, traffic] = [found, published, servedPorts, counted];
       changed();
@@ -218,7 +219,7 @@ export function oneApp(id) {
           ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],
           ['Command', commandOf(app)],
         ])),
-        h('div', null, domains && domainTable(domains)),
+        h('div', null, domains && domainTable(domains, id)),
         h('div', {class: 'columns'}, eventTable({framework, name: taskName(id), ...versions, runs, abort: rollout.abort}, changed),
           variableTable(app, maskedEnv, changed)),
         runTable(runs, framework, changed),

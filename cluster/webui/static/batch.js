@@ -4,6 +4,7 @@ import {cluster, hostName, taskKey} from './cluster.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
 import {badge, bar, button, facts, heading, link, logsOf, missing, notice, outputLinks, to} from './parts.js';
+import {prose} from './prose.js';
 import {reasonList} from './reasons.js';
 import {ifAbsent, read, send} from './request.js';
 import {mayIn, mayReadFilesOf, mayRetry} from './rights.js';
@@ -101,14 +102,14 @@ export function batchList() {
     show: (changed) => [heading('Batch'),
       omitted > 0 && notice(`Earlier waiting jobs that aren't shown or counted: ${omitted}. `, h('code', null, 'troupe batch list --all'), ' shows them.'),
       batchShares(jobs, changed), table({
-        title: 'Active and recent jobs', rows: jobs, changed, empty: 'No jobs yet. Add one with troupe batch submit.',
+        title: 'Active and recent jobs', rows: jobs, changed, empty: prose('No jobs yet. Add one with `troupe batch submit`.'),
         text: (status) => `${status.id} ${status.job.name} ${status.job.group} ${status.state ?? 'waiting'}`,
         columns: [
           {title: 'Job', cell: (status) => link(to('batch', `${status.id}`), `${status.id} ${status.job.name}`), by: (status) => status.id},
           {title: 'Group', cell: (status) => status.job.group, by: (status) => status.job.group},
           {title: 'State', cell: batchBadge, by: (status) => status.state ?? ''},
           {title: 'Items', cell: batchProgress},
-          {title: 'Reason', cell: (status) => status.reason ?? ''},
+          {title: 'Reason', cell: (status) => prose(status.reason ?? '')},
           {title: 'Change', cell: (status) => changeButtons(status)},
         ],
       })],
@@ -118,7 +119,7 @@ export function batchList() {
 /** Quotes a word if a shell would split or interpret it. @param {string} word */
 const shellWord = (word) => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
-/** Links to the output of an item's latest attempt, or names its files. @param {any} status @param {any} item */
+/** Links to the output of an item's latest attempt, and names its files. @param {any} status @param {any} item */
 function itemOutput({id, job, principal, framework_id: framework, output_files: files, error_files: errorFiles}, item) {
   const {index = 0, attempts = 0, tasks = []} = item;
   if (attempts === 0) return null;
@@ -129,8 +130,8 @@ function itemOutput({id, job, principal, framework_id: framework, output_files: 
     const taskID = `batch-${id}-${index}.${attempts}.${rank}`;
     const agent = tasks[rank]?.agent_id ?? cluster.tasks.get(taskKey(framework, taskID))?.agent;
     const host = tasks[rank] ? hostName(tasks[rank].host) : hostOf(agent);
-    return h('div', null, files ? host && `on ${host}` :
-      [host, ' ', agent ? outputLinks(framework, agent, taskID) : link(logsOf(framework, `batch-${id}`, taskID), 'Logs')]);
+    const names = {stdout: job.output ? 'output_file' : 'stdout', stderr: job.error ? 'error_file' : job.output ? 'output_file' : 'stderr'};
+    return h('div', null, host, ' ', agent ? outputLinks(framework, agent, taskID, names) : !files && link(logsOf(framework, `batch-${id}`, taskID), 'Logs'));
   })];
 }
 
@@ -152,7 +153,7 @@ export function oneBatchJob(id) {
       /** @type {any[]} */
       const rows = [...status.items ?? []].sort((a, b) => +(b.state === 'FAILED') - +(a.state === 'FAILED'));
       return [heading(`Batch job ${id}`, batchBadge(status), changeButtons(status)), reasonList(obstacles, 'Items are waiting.'), facts([
-        ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', obstacles.length > 0 ? '' : status.reason], ['Image', job.image], ['User', job.user],
+        ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', obstacles.length === 0 && status.reason && prose(status.reason)], ['Image', job.image], ['User', job.user],
         ['Command', job.command && h('code', null, job.command.map(shellWord).join(' '))], ['Directory', job.directory], ['Output file', job.output],
       ]), table({
         title: 'Items', rows, changed, text: (item) => `${item.index ?? 0} ${item.state ?? 'waiting'} ${item.message ?? ''}`,

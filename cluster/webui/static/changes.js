@@ -2,6 +2,7 @@
 
 import {consequenceFields} from './dialog.js';
 import {h} from './dom.js';
+import {prose} from './prose.js';
 import {query} from './request.js';
 
 /** @typedef {{path: string, before: any, after: any, diff?: string}} Difference null: a missing field; diff: changed lines of a file */
@@ -43,7 +44,7 @@ export async function planJob(edit) {
 
 /** Describes effects on data. Those with a kind must be accepted. @param {import('./request.js').Consequence[]} list */
 const dataEffects = (list) => list.map((effect) =>
-  effect.kind ? consequenceFields([{...effect, text: `the app ${effect.text}`}]) : h('p', null, `The app ${effect.text}.`));
+  effect.kind ? consequenceFields([{...effect, text: `the app ${effect.text}`}]) : h('p', null, prose(`The app ${effect.text}.`)));
 
 /** Describes what an app's definition would change. @param {any} definition @param {string} [base] the version from which it was made */
 export async function plan(definition, base = '') {

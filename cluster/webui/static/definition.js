@@ -1,8 +1,9 @@
 // Editors for definitions, as a form or as JSON.
 
-import {ask, field} from './dialog.js';
+import {ask, errorText, field} from './dialog.js';
 import {h} from './dom.js';
 import {button} from './parts.js';
+import {prose} from './prose.js';
 
 /**
  * Opens an editor with a form and a JSON view. Each shows the changes made in the other.
@@ -21,7 +22,8 @@ export function define(value, {title, button: go, more, form, fromForm, plan, ac
     await new Promise((resolve) => setTimeout(resolve, 400));
     const dialog = /** @type {HTMLFormElement|null} */ (planned.closest('form'));
     if (!plan || !dialog || turn !== typedLast) return;
-    const text = await Promise.resolve().then(() => plan(fromValues(new FormData(dialog)))).catch((error) => h('p', {class: 'notice hint'}, error.message));
+    const text = await Promise.resolve().then(() => plan(fromValues(new FormData(dialog))))
+      .catch((error) => h('p', {class: 'notice hint'}, prose(errorText(error, dialog))));
     if (turn === typedLast) planned.replaceChildren(text);
   }
   let described = Promise.resolve();

@@ -5,7 +5,7 @@ import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {output} from './output.js';
 import {badge, button, heading, link, loading} from './parts.js';
-import {at, read} from './request.js';
+import {at, read, send} from './request.js';
 import {may} from './rights.js';
 import {table} from './table.js';
 
@@ -36,6 +36,15 @@ async function readMasters() {
   ({members: masters = []} = await read('/masters'));
 }
 
+/** @param {string} address */
+const remove = (address) => ask({
+  title: `Remove the master ${address}?`, button: 'Remove', danger: true, about: 'It no longer counts for the quorum, and can’t return with its former state.',
+  async act() {
+    const {again} = await (await send('POST', '/change-masters', {remove: address})).json();
+    if (again) throw new Error('Another change or an election is in progress. Try again in a few seconds.');
+  },
+});
+
 /** The masters, in the words of `troupe masters`. @type {Page} */
 export const masterList = {
   title: 'Masters', early: true,
@@ -45,6 +54,7 @@ export const masterList = {
     columns: [
       {title: 'Address', cell: ({address}) => link(`//${address}/`, address), by: ({address}) => address},
       {title: 'State', cell: ({leading, joining, present}) => leading ? badge('leading', 'good') : joining ? badge('joining', 'warn') : present ? badge('standby', 'good') : badge('missing', 'bad')},
+      {title: 'Change', cell: ({address, present}) => !present && may('START_MAINTENANCE', 'STOP_MAINTENANCE') && button('Remove…', () => remove(address), true)},
     ],
   })],
 };

@@ -37,15 +37,15 @@ export const instanceLink = (framework, id) => h('a', {href: ofCluster(to('tasks
 export const terminalLink = (framework, task, kind) => !apart &&
   h('a', {class: kind, href: `${at('/ui/terminal.html')}?${new URLSearchParams({task, framework})}`, target: '_blank', 'aria-label': `Terminal in ${task}`}, 'Terminal');
 
-/** Links to the output of a task, on the master's pages. @param {string} framework @param {string} agent @param {string} task */
-export const outputLinks = (framework, agent, task) => h('span', {class: 'whole'}, ['stdout', 'stderr'].map((file, i) => [i > 0 && ' ',
-  h('a', {href: `${ofCluster(to('agents', agent, 'frameworks', framework, 'executors', task, 'browse'))}?file=${file}`, 'aria-label': `${file} of ${task}`}, file)]));
+/**
+ * Links to the output of a task, on the master's pages.
+ * @param {string} framework @param {string} agent @param {string} task @param {Record<string, string>} [files] in its sandbox, by stream
+ */
+export const outputLinks = (framework, agent, task, files = {}) => h('span', {class: 'whole'}, ['stdout', 'stderr'].map((file, i) => [i > 0 && ' ',
+  h('a', {href: `${ofCluster(to('agents', agent, 'frameworks', framework, 'executors', task, 'browse'))}?file=${files[file] ?? file}`, 'aria-label': `${file} of ${task}`}, file)]));
 
 /** Allows line breaks in paths and labels. @param {string} text */
 export const breakable = (text) => text && text.split(/(?<=\S[/=])/).map((part, i) => [i > 0 && h('wbr'), part]);
-
-/** Shows the parts of a message between backticks as code. @param {string} text */
-export const withCommands = (text) => text.split('`').map((part, i) => i % 2 ? h('code', null, part) : part);
 
 /** @param {string} href @param {any} text */
 export const link = (href, text) => h('a', {href}, text);

@@ -11,6 +11,7 @@ import {badge, button, link} from './parts.js';
 import {escaped, ifAbsent, isDenial, read, send} from './request.js';
 import {mayIn} from './rights.js';
 import {servicesOf} from './services.js';
+import {prose} from './prose.js';
 import {table} from './table.js';
 
 /**
@@ -58,7 +59,7 @@ const changesOf = ({restores, apps, changedJobs, secrets}) => [
 
 /** Says why the latest revision has failed. After a rollback, the apps themselves look healthy. @param {Project} project */
 export const revisionNotice = ({revisions: [last]}) => last && ['FAILING', 'FAILED'].includes(last.state) && h('p', {class: 'notice hint'},
-  h('strong', null, `Revision ${last.number} has failed${last.rolledBack ? ', and was rolled back automatically' : ''}. `), last.failure && h('bdi', null, `${capital(last.failure)}.`));
+  h('strong', null, `Revision ${last.number} has failed${last.rolledBack ? ', and was rolled back automatically' : ''}. `), last.failure && h('bdi', null, prose(`${capital(last.failure)}.`)));
 
 /** Returns the existing jobs that the revisions after a target have added. @param {string} group @param {Revision[]} revisions @param {Revision} target */
 const laterJobs = (group, revisions, target) => [...new Set(revisions.filter(({number, state}) => number > target.number && state === 'COMMITTED').flatMap(({jobs}) => jobs))]
@@ -117,7 +118,7 @@ export function revisionTable(group, {revisions, modified}, changed) {
       {title: 'Revision', cell: ({number}) => String(number)},
       {title: 'Created', cell: ({startedAt}) => ago(seconds(startedAt))},
       {title: 'Result', cell: (revision) => revision === current ? badge('current', 'good') : [badge(...results[revision.state]),
-        revision.rolledBack && ' rolled back automatically', revision.failure && h('small', {class: 'hits'}, h('bdi', null, revision.failure))]},
+        revision.rolledBack && ' rolled back automatically', revision.failure && h('small', {class: 'hits'}, h('bdi', null, prose(revision.failure)))]},
       {title: 'Author', cell: ({author}) => author},
       {title: 'Changes', cell: changesOf},
       {title: 'Action', cell: (revision) => isRestorable(revision) && mayIn('deployer', group) && button(`Roll back to ${revision.number}…`, () => rollBack(group, revision.number))},

@@ -2,7 +2,7 @@
 
 import {h} from './dom.js';
 import {capital} from './format.js';
-import {withCommands} from './parts.js';
+import {prose} from './prose.js';
 import {stepControl} from './steps.js';
 import {plain} from './why.js';
 
@@ -13,7 +13,7 @@ import {plain} from './why.js';
  */
 
 /** Returns the advice and the steps of a reason. @param {Reason} reason @param {Changes} changes */
-export const instructions = ({advice = '', next = []}, changes) => [withCommands(advice), next.map((step) => stepControl(step, changes))];
+export const instructions = ({advice = '', next = []}, changes) => [prose(advice), next.map((step) => stepControl(step, changes))];
 
 /** @param {Reason[]} reasons */
 export const obstaclesIn = (reasons = []) => reasons.filter(({blocking}) => blocking);
@@ -23,4 +23,4 @@ export const reasonList = (reasons, title, changes = {}) => reasons.length > 0 &
   h('div', {class: reasons.some(({blocking, advice}) => blocking || advice) ? 'notice hint' : 'notice plain', role: 'group', 'aria-label': 'Why'},
     h('strong', null, title),
     h('ul', null, reasons.map((reason) => h('li', {'data-code': reason.code},
-      withCommands(capital(plain(reason.text)).replace(/\.?$/, '. ')), instructions(reason, changes)))));
+      prose(capital(plain(reason.text)).replace(/\.?$/, '. ')), instructions(reason, changes)))));

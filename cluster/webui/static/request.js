@@ -10,6 +10,8 @@ export class Refused extends Error {
     this.status = status;
     this.code = code;
     this.consequences = consequences;
+    /** The errors in a definition, by the paths of its fields. @type {{path: string, errors: string[]}[]} */
+    this.details = [];
   }
 }
 
@@ -30,7 +32,6 @@ export const asJSON = {'Content-Type': 'application/json', Accept: 'application/
 /** The page's own words for refusals whose texts are written for commands, by their codes. @type {Record<string, string>} */
 const wordings = {
   deploying: 'Another deployment is in progress. Wait until it has finished, or stop it on the “Deployments” page.',
-  only_secrets: 'Only secrets have changed, and a rollback keeps their values. Use “Former value…” on the “Secrets” page.',
   no_command: 'Enter an image or a command.',
   no_service: 'The service for this page is not connected to the master. Running tasks continue.',
   no_leader: 'No master leads at the moment. Running tasks continue.',
@@ -46,6 +47,15 @@ function reason(text) {
     return [message, ...list].filter((line) => typeof line === 'string').join('\n');
   } catch {
     return ''; // such as the HTML of a proxy
+  }
+}
+
+/** @param {string} text */
+function detailsIn(text) {
+  try {
+    return JSON.parse(text).details.filter((/** @type {any} */ detail) => detail.errors);
+  } catch {
+    return [];
   }
 }
 
@@ -97,7 +107,9 @@ export async function request(path, init, isHarmless = (init?.method ?? 'GET') =
   if (response.status === 401 && hasLogin) logIn();
   const [code, text] = [response.headers.get('Troupe-Code') ?? '', (await response.text()).trim()];
   const {consequences} = code === 'unaccepted' ? JSON.parse(text) : {consequences: []};
-  throw new Refused(response.status, wordings[code] ?? explain(response.status, reason(text)), consequences, code);
+  const refusal = new Refused(response.status, wordings[code] ?? explain(response.status, reason(text)), consequences, code);
+  if (response.status === 422 && !wordings[code]) refusal.details = detailsIn(text);
+  throw refusal;
 }
 
 /** Reads JSON. @param {string} path @param {RequestInit} [init] @returns {Promise<any>} */

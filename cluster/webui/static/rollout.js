@@ -5,6 +5,7 @@ import {h} from './dom.js';
 import {ago, seconds} from './format.js';
 import {badge, button, outputLinks} from './parts.js';
 import {send} from './request.js';
+import {prose} from './prose.js';
 import {table} from './table.js';
 
 /**
@@ -44,7 +45,7 @@ export const runTable = (runs, framework, changed) => runs.length > 0 && table({
   columns: [
     {title: 'Command', cell: (run) => h('code', null, run.cmd || run.args?.join(' ') || 'that of the image')},
     {title: 'Kind', cell: (run) => run.deploymentId ? 'release' : 'one-off'},
-    {title: 'State', cell: (run) => [badge(run.state, runKinds[run.state] ?? 'warn'), run.state !== 'succeeded' && ` ${run.message}`]},
+    {title: 'State', cell: (run) => [badge(run.state, runKinds[run.state] ?? 'warn'), run.state !== 'succeeded' && prose(` ${run.message}`)]},
     {title: 'Created', cell: (run) => ago(seconds(run.createdAt))},
     {title: 'Output', cell: (run) => run.taskId && outputLinks(framework, run.agentId, run.taskId)},
   ],

@@ -4,6 +4,7 @@ import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {ago} from './format.js';
 import {badge, button, heading, link, loading, notice, to} from './parts.js';
+import {prose} from './prose.js';
 import {escaped, read, request, send} from './request.js';
 import {mayAnywhere, mayChange} from './rights.js';
 import {table} from './table.js';
@@ -58,6 +59,12 @@ const set = (secret) => change({
 const rollBack = ({name}) => change({title: `Restore the former value of ${name}?`, button: 'Restore', about: 'The present value becomes the former one.'},
   () => send('POST', `/secrets/${escaped(name)}?rollback=true`));
 
+/** @param {Secret} secret */
+const remove = ({name}) => ask({
+  title: `Delete ${name}?`, button: 'Delete', danger: true, about: 'Its values are deleted. This can’t be undone.',
+  act: () => send('DELETE', `/secrets/${escaped(name)}`),
+});
+
 /** @param {User} user */
 function userLink({kind, id, tasks, outdated}) {
   const name = kind === 'job' ? link(to('jobs', id), `job ${id}`) : link(kind === 'pod' ? '#/apps' : `#/apps${escaped(id)}`, id);
@@ -72,7 +79,7 @@ export const secretList = {
   },
   show: (changed) => [
     heading('Secrets', undefined, mayAnywhere('deployer') && button('New secret…', () => set())),
-    list?.problem && notice(`Tasks with secrets can’t start: ${list.problem}`),
+    list?.problem && notice(prose(`Tasks with secrets can’t start: ${list.problem}`)),
     !list ? loading() : table({
       title: 'Stored secrets', rows: list.secrets ?? [], changed, empty: 'No secrets.',
       text: (secret) => [secret.name, ...(secret.users ?? []).map(({id}) => id)].join(' '),
@@ -82,7 +89,7 @@ export const secretList = {
         {title: 'Author', cell: ({author}) => author, by: ({author}) => author ?? ''},
         {title: 'Used by', cell: ({users}) => users?.map((user, i) => [i > 0 && ', ', userLink(user)]) ?? '–'},
         {title: 'Change', cell: (secret) => mayChange(`/${secret.name}`) && [button('Set value…', () => set(secret)), ' ',
-          secret.has_previous && button('Former value…', () => rollBack(secret))]},
+          secret.has_previous && button('Former value…', () => rollBack(secret)), ' ', !secret.users && button('Delete…', () => remove(secret), true)]},
       ],
     }),
   ],

@@ -6,6 +6,7 @@
 import {byID, h, morph} from './dom.js';
 import {closeMenuWhenDone, showMenu} from './menu.js';
 import {heading, loading, notice} from './parts.js';
+import {prose} from './prose.js';
 import {isDenial} from './request.js';
 import {mayAnywhere} from './rights.js';
 
@@ -53,7 +54,7 @@ export function run({name, menu, find, source, help}) {
     const isShown = (known || page.early) && (isRead || !page.read || page.gradual) && !isDenial(wrong);
     main.classList.toggle('outdated', !!failure);
     return [
-      h('div', null, failure && notice(failure, isShown && (known || isRead) && ' This page shows the last known state.', !!trouble && help?.())),
+      h('div', null, failure && notice(prose(failure), isShown && (known || isRead) && ' This page shows the last known state.', !!trouble && help?.())),
       isShown ? page.show(changed) : failure ? heading(page.title) : loading(),
     ];
   }

@@ -1,13 +1,14 @@
 // Snapshots and used sizes of named volumes. Only the master has them.
 
-import {hostName} from './cluster.js';
 import {ask, field, later, typed} from './dialog.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, time} from './format.js';
-import {apart, breakable, button, link, notice, to, withCommands} from './parts.js';
-import {escaped, read, send} from './request.js';
+import {apart, breakable, button, link, notice, to} from './parts.js';
+import {prose} from './prose.js';
+import {read, send} from './request.js';
 import {mayChange, mayIn} from './rights.js';
 import {table} from './table.js';
+import {cancelRestore, deleteVolume, hostField, moveVolume, restoreEmpty, useVolume} from './volumeforms.js';
 
 /** @typedef {import('./volumes.js').Volume} Volume */
 /** @typedef {{id: string, volume?: string, path?: string, persistence_id?: string, time: number, bytes?: number, owner?: string, manual?: boolean}} Snapshot */
@@ -31,14 +32,14 @@ export async function readBackups() {
 
 /** Explains why no snapshots can be relied on. @param {Awaited<ReturnType<typeof readBackups>>} backups */
 export const backupProblem = ({unknown, settings, problem, damaged}) => !unknown && (
-  !settings ? h('p', {class: 'notice hint'}, withCommands('Volumes are not backed up. An admin of the cluster turns on snapshots with `troupe snapshot setup`.')) :
-  problem ? notice('The snapshots can’t be read: ', withCommands(problem)) : damaged && notice(withCommands('The repository of the snapshots is damaged; see `troupe trouble`.')));
+  !settings ? h('p', {class: 'notice hint'}, prose('Volumes are not backed up. An admin of the cluster turns on snapshots with `troupe snapshot setup`.')) :
+  problem ? notice('The snapshots can’t be read: ', prose(problem)) : damaged && notice(prose('The repository of the snapshots is damaged; see `troupe trouble`.')));
 
 /** @param {string} name @param {string} [id] of a generation */
 export const volumeLink = (name, id = name) => link(to('volumes', ...name.split('/').filter(Boolean)), breakable(id));
 
 /** Sends a request whose failure can be in its body, because it takes long. @param {string} action @param {any} body */
-async function perform(action, body) {
+export async function perform(action, body) {
   const {error, failures = []} = await (await send('POST', `/snapshots/${action}`, body)).json();
   const problems = [error, ...failures.map((/** @type {any} */ failure) => `${failure.volume} was not saved: ${failure.error}`)].filter(Boolean);
   if (problems.length > 0) throw new Error(problems.join('\n'));
@@ -77,27 +78,32 @@ async function restoreFields(id) {
       hint: missing ? `Without a snapshot of that moment: ${missing.join(', ')}.` : 'A database and its log must return to the same moment.',
     }),
     missing && field('mismatch', 'I accept that the volumes may not fit together.', {type: 'checkbox', required: true}),
-    warning && h('p', {class: 'warn'}, withCommands(`${capital(warning)}.`)),
+    warning && h('p', {class: 'warn'}, prose(`${capital(warning)}.`)),
   ].filter(Boolean);
 }
 
 /** @param {string} name of a volume, which may be deleted @param {Snapshot[]} snapshots oldest first @param {string} [selected] the ID of one */
-function restore(name, snapshots, selected = snapshots[snapshots.length - 1].id) {
-  const options = snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`]);
+function restore(name, snapshots, selected = snapshots.at(-1)?.id ?? '') {
+  const options = [...snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`]), ['', 'None: continue without data']];
   const planned = h('div');
   let isPlanned = false;
   const choose = (/** @type {string} */ id) => {
-    isPlanned = false;
-    planned.replaceChildren(later(restoreFields(id).finally(() => { isPlanned = true; })));
+    isPlanned = !id;
+    planned.replaceChildren(id ? later(restoreFields(id).finally(() => { isPlanned = true; })) :
+      field('empty', 'I accept that its apps start with an empty volume.', {type: 'checkbox', required: true}));
   };
   choose(selected);
   ask({
     title: `Restore ${name}?`, button: 'Restore', danger: true,
-    about: 'Its apps restart when the files are complete. The old files stay as a replaced generation. The servers continue without this page.',
-    fields: [h('div', {onchange: (/** @type {any} */ event) => choose(event.target.value)}, field('snapshot', 'Snapshot', {options, value: selected})), planned],
-    act(values) {
+    about: 'Its apps restart when the files are complete. The old files stay as a replaced generation. The restore of a snapshot continues without this page.',
+    fields: [
+      h('div', {onchange: (/** @type {any} */ event) => choose(event.target.value)}, field('snapshot', 'Snapshot', {options, value: selected})),
+      hostField('its present host, if that is available'), planned,
+    ],
+    act(values, say, left) {
+      const [id, host, scope] = ['snapshot', 'host', 'scope'].map((name) => typed(values, name));
       if (!isPlanned) throw new Error('Wait until the effects of the restore are shown.');
-      return perform('replace', {id: typed(values, 'snapshot'), together: values.get('scope') === 'together', alone: values.get('scope') === 'alone'});
+      return id ? perform('replace', {id, host, together: scope === 'together', alone: scope === 'alone'}) : restoreEmpty(name, host, say, left);
     },
   });
 }
@@ -105,38 +111,32 @@ function restore(name, snapshots, selected = snapshots[snapshots.length - 1].id)
 /** Shows the restores that are in progress or have failed. @param {Restore[]} restores */
 export const restoreNotices = (restores) => restores.map(({volumes, error, progress}) => {
   const names = volumes.map(({name}) => name).join(', ');
-  return error ? notice(`The restore of ${names} has failed: `, withCommands(error)) :
-    h('p', {class: 'notice plain', role: 'status'}, `Restoring ${names}`, progress && [': ', withCommands(progress)], '.');
+  return error ? notice(`The restore of ${names} has failed: `, prose(error)) :
+    h('p', {class: 'notice plain', role: 'status'}, `Restoring ${names}`, progress && [': ', prose(progress)], '.');
 });
 
-/** @param {Volume} volume */
-const cancelRestore = ({id, name}) => ask({
-  title: `Cancel the restore of ${name}?`, button: 'Cancel restore', danger: true, about: `The unfinished generation ${id} is deleted.`,
-  act: () => send('DELETE', `/v2/volumes${escaped(id)}`),
+/** @param {string} id */
+const deleteSnapshot = (id) => ask({
+  title: `Delete the snapshot ${id}?`, button: 'Delete', danger: true, about: 'This can’t be undone.', act: () => perform('delete', {id}),
 });
 
-/** @param {Volume} volume */
-const use = ({id, name, host}) => ask({
-  title: `Use ${id} as ${name}?`, button: 'Use', danger: true,
-  about: `Its apps get the files of this generation on ${hostName(host)}, and no longer see later data. The present files stay as a replaced generation. Other volumes don’t change.`,
-  act: () => send('POST', `/v2/volumes${escaped(id)}::use`, {}).catch((error) => {
-    throw error.code === 'volume_in_use' ? new Error(`A task uses ${name}. Stop its apps and jobs first, and start them afterwards.`) : error;
-  }),
-});
+/** Restoring the volume of a member affects the other members, which only the command handles. @param {Volume} volume */
+const isRestorable = ({id, name, member, state, snapshots}) => id === name && member === undefined && (snapshots.length > 0 || state !== 'ready');
 
-/** Whether the user may save and restore a generation. @param {Volume} volume */
-const isChangeable = (volume) => volume.setUp && ['ready', 'unavailable'].includes(volume.state) && mayChange(volume.name);
-
-/** Restoring the volume of a member empties the volumes of the other members, which only the command can do. @param {Volume} volume */
-const isRestorable = (volume) => isChangeable(volume) && volume.member === undefined && volume.snapshots.length > 0;
+/** The states of generations that can become the current one. */
+const usable = ['replaced', 'copy', 'foreign', 'orphaned', 'unavailable'];
 
 /** @param {Volume} volume */
-export const snapshotButtons = (volume) => [
-  isChangeable(volume) && volume.state === 'ready' && [button('Snapshot…', () => create(volume)), ' '],
-  isRestorable(volume) && button('Restore…', () => restore(volume.name, volume.snapshots)),
-  volume.state === 'replaced' && volume.member === undefined && mayChange(volume.name) && button('Use…', () => use(volume)),
-  volume.state === 'restoring' && mayChange(volume.name) && button('Cancel restore…', () => cancelRestore(volume), true),
-];
+export function volumeButtons(volume) {
+  const {id, name, state, member, apps} = volume;
+  if (!mayChange(name) || state === 'deleting' || state === 'deleted') return null;
+  if (state === 'restoring') return button('Cancel restore…', () => cancelRestore(volume), true);
+  return h('span', {class: 'actions'},
+    state === 'ready' && [volume.setUp && button('Snapshot…', () => create(volume)), button('Move…', () => moveVolume(volume))],
+    state !== 'orphaned' && isRestorable(volume) && button('Restore…', () => restore(name, volume.snapshots)),
+    usable.includes(state) && member === undefined && button('Use…', () => useVolume(volume)),
+    (id !== name || state === 'orphaned' || apps.length === 0) && button('Delete…', () => deleteVolume(volume), true));
+}
 
 /** @param {Snapshot[]} snapshots oldest first @param {Volume[]} volumes @param {() => void} changed */
 export function snapshotTable(snapshots, volumes, changed) {
@@ -150,10 +150,10 @@ export function snapshotTable(snapshots, volumes, changed) {
       {title: 'ID', cell: ({id}) => h('code', null, id)},
       {title: 'Size', number: true, cell: (one) => bytes(one.bytes ?? 0), by: (one) => one.bytes ?? 0},
       {title: 'Kind', cell: ({manual}) => manual ? 'manual' : 'automatic'},
-      {title: 'Change', cell({id, volume: name, path}) {
-        const volume = byID.get(name ?? '');
-        return name && !path && (volume ? isRestorable(volume) : mayChange(name)) &&
-          button('Restore…', () => restore(name, snapshots.filter((one) => one.volume === name), id));
+      {title: 'Change', cell({id, volume: name, path, manual}) {
+        return name && !path && mayChange(name) && h('span', {class: 'actions'},
+          byID.get(name)?.member === undefined && button('Restore…', () => restore(name, snapshots.filter((one) => one.volume === name), id)),
+          manual && button('Delete…', () => deleteSnapshot(id), true));
       }},
     ],
   });

@@ -1,12 +1,16 @@
 // The problems of the cluster, with the most severe ones first.
 
-import {hostName} from './cluster.js';
+import {cluster, hostName} from './cluster.js';
+import {ask} from './dialog.js';
 import {h} from './dom.js';
 import {ago, counted, number} from './format.js';
 import {frameworkPages} from './frameworks.js';
 import {badge, breakable, heading, link, loading, to} from './parts.js';
-import {at, read} from './request.js';
+import {prose} from './prose.js';
+import {at, read, send} from './request.js';
+import {mayIn} from './rights.js';
 import {servicesOf} from './services.js';
+import {perform} from './snapshots.js';
 import {searchFor, targetOf} from './steps.js';
 import {compare} from './table.js';
 
@@ -50,13 +54,31 @@ function serviceLink(kind, observer, hash) {
   return own && `${own.url.replace(/\/$/, '')}/${hash}`;
 }
 
-/** Returns a link to the page for a problem's step. A command for a shell gets a link to what the master knows of its host. @param {Trouble} trouble */
-function nextStep({step, next, observer = '', hosts = []}) {
+/** Returns a link to the page for a problem's step. A command for a shell gets a link to what the master knows of its agent. @param {Trouble} trouble */
+function nextStep({kind, step, next, observer = '', hosts = []}) {
   const target = step && targetOf(step);
   const href = target?.service && target.href ? serviceLink(target.service, observer, target.href) : target?.href;
   if (target && href) return h('a', {href, title: next}, breakable(target.title));
-  return next && [h('code', {class: 'command'}, next), hosts.length > 0 && [' ', h('a', {href: searchFor(hosts[0]).href}, 'Details')]];
+  const hasAgent = kind.startsWith('agent_') || [...cluster.agents.values()].some(({hostname}) => hostname === hosts[0]);
+  return next && [h('code', {class: 'command'}, next), hosts.length > 0 && hasAgent && [' ', h('a', {href: searchFor(hosts[0]).href}, 'Details')]];
 }
+
+/** The dialogs for the steps that no other page has. @returns {import('./steps.js').Changes} */
+const remedies = () => !mayIn('admin', '/') ? {} : {
+  'forget': (service, host) => ask({
+    title: `Forget ${service === 'lb' ? 'the load balancer' : service} on ${host}?`, button: 'Forget',
+    about: 'It is no longer reported as missing. If it connects again, it is monitored again.',
+    act: () => service === 'lb' ? send('DELETE', `/v2/balancers/${encodeURIComponent(host)}`) : send('POST', `/forget-service?${new URLSearchParams({service, host})}`),
+  }),
+  'snapshot accept': (volume) => ask({
+    title: `Accept the present files of ${volume}?`, button: 'Accept', danger: true, about: 'This ends the problem. Its earlier snapshots expire as usual.',
+    act: () => perform('accept', {volume}),
+  }),
+  'snapshot decline': () => ask({
+    title: 'Decline snapshots?', button: 'Decline', danger: true, about: 'The reminder ends. Data is lost with the disk of its host.',
+    act: () => perform('decline', {}),
+  }),
+};
 
 /** Links to an affected app or job. @param {string} name such as "app /shop/web" @param {string} observer of the problem */
 function affectedLink(name, observer) {
@@ -74,7 +96,7 @@ function row(trouble, isConsequence, brief) {
   const {severity, text, observer = '', since, affected = [], affected_count = 0, consequences = []} = trouble;
   return h('tr', isConsequence ? {class: 'consequence'} : null,
     h('td', null, severityBadge(severity)),
-    h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text),
+    h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, prose(text, remedies())),
       brief && consequences.length > 0 && h('small', {class: 'hits'}, 'causes ', link('#/problems', counted(consequences.length, 'more problem'))),
       affected.length > (brief ? 1 : 0) && h('small', {class: 'hits'}, 'affects ',
         affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, observer)]),

@@ -3,10 +3,13 @@
 import {hostName} from './cluster.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, megabytes, seconds} from './format.js';
-import {badge, breakable, heading, link, loading, missing, notice, withCommands} from './parts.js';
+import {badge, breakable, button, heading, link, loading, missing, notice} from './parts.js';
+import {prose} from './prose.js';
 import {read} from './request.js';
-import {backupProblem, readBackups, repositoryButtons, restoreNotices, snapshotButtons, snapshotTable, volumeLink} from './snapshots.js';
+import {mayAnywhere} from './rights.js';
+import {backupProblem, readBackups, repositoryButtons, restoreNotices, snapshotTable, volumeButtons, volumeLink} from './snapshots.js';
 import {table} from './table.js';
+import {createVolume} from './volumeforms.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
 /**
@@ -32,7 +35,7 @@ export const readVolumes = async (app) => persistent(app).some((volume) => volum
 const stateOfVolume = ({state}) => badge(state, kinds[state] ?? 'warn');
 
 /** @param {Volume[]} volumes */
-const volumeProblems = (volumes) => volumes.filter(({problem}) => problem).map(({problem}) => notice(withCommands(`${capital(problem)}.`)));
+const volumeProblems = (volumes) => volumes.filter(({problem}) => problem).map(({problem}) => notice(prose(`${capital(problem)}.`)));
 
 /** Describes a volume in one cell. @param {Volume} volume */
 export const volumeSummary = (volume) => h('div', null, volumeLink(volume.name), volume.state !== 'ready' && [' ', stateOfVolume(volume)], h('small', {class: 'hits'},
@@ -41,7 +44,7 @@ export const volumeSummary = (volume) => h('div', null, volumeLink(volume.name),
 /** @param {string} title @param {Volume[]} rows @param {() => void} changed */
 export const volumeTable = (title, rows, changed) => table({
   title, rows, changed, text: ({id, host, state, apps}) => `${id} ${host} ${hostName(host)} ${state} ${apps.join(' ')}`,
-  empty: 'No named volumes. An app gets one with “volumes” in its Compose file, or with “troupe app run --volume”.',
+  empty: 'No named volumes. An app gets one with “volumes” in its Compose file, or with the field “Volumes” of its form.',
   columns: [
     {title: 'Volume', cell: ({id, name}) => volumeLink(name, id), by: ({id}) => id},
     {title: 'State', cell: stateOfVolume, by: ({state}) => state},
@@ -51,7 +54,7 @@ export const volumeTable = (title, rows, changed) => table({
     {title: 'Apps', cell: ({apps, member}) => apps.length ? [apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]), member !== undefined && `, member ${member}`] : '–'},
     {title: 'Created', cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
     {title: 'Last snapshot', cell: ({setUp, last}) => setUp && ago(last), by: ({last}) => last ?? 0},
-    {title: 'Change', cell: snapshotButtons},
+    {title: 'Change', cell: volumeButtons},
   ],
 });
 
@@ -74,9 +77,9 @@ export function volumePage(name) {
       const current = volumes.find(({id}) => id === name);
       return [
         heading(name ? `Volume ${name}` : 'Volumes', current ? stateOfVolume(current) : name && volumes.length === 0 && badge('deleted', 'over'),
-          !name && all.backups.settings && repositoryButtons()),
-        h('div', null, restoreNotices(restores), volumeProblems(volumes.filter((volume) => !isFilled(volume))), backupProblem(all.backups), current?.member !== undefined && current.snapshots.length > 0 &&
-          h('p', {class: 'empty'}, withCommands('This volume belongs to a member. Only `troupe volume restore --whole_set` restores its snapshots, and it empties the volumes of the other members.'))),
+          !name && [mayAnywhere('deployer') && button('New volume…', createVolume), all.backups.settings && repositoryButtons()]),
+        h('div', null, restoreNotices(restores), volumeProblems(volumes.filter((volume) => !isFilled(volume))), backupProblem(all.backups), current?.member !== undefined &&
+          h('p', {class: 'empty'}, 'This volume belongs to a member of a database, so only the command ', h('code', null, 'troupe volume restore'), ' can restore it.')),
         h('div', null, (!name || volumes.length > 0) && volumeTable(name ? 'Generations' : 'Named volumes', volumes, changed)),
         all.backups.settings && snapshotTable(snapshots, all.volumes, changed),
       ];

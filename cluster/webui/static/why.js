@@ -3,6 +3,7 @@
 import {h} from './dom.js';
 import {capital, measured, portsText, stateName, time} from './format.js';
 import {link, to} from './parts.js';
+import {prose} from './prose.js';
 import {Refused, read} from './request.js';
 import {stepControl} from './steps.js';
 
@@ -32,26 +33,20 @@ export function plain(text, values = []) {
   return (done + rest).replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (at) => time(Date.parse(at) / 1000));
 }
 
-/** Replaces the advice for causes whose command is a button of the host's page. @type {Record<string, string>} */
-const pageAdvice = {
-  deactivated: 'To undo this, use “Reactivate…” while it is connected.', draining: 'When it is drained, use “Reactivate…” to use it again.',
-  unreachable: 'Check the host and its agent. If it won’t return, use “Remove…” on its page.',
-};
-
-/** @param {any} reason @param {string} about */
-function adviceOf({cause, advice, next = []}, about) {
+/** @param {any} reason */
+function adviceOf({advice, next = []}) {
   if (next.length > 0) return next.map((/** @type {import('./steps.js').Step} */ step) => stepControl(step));
-  return advice && h('span', {class: 'empty'}, about === 'agent' && pageAdvice[cause] || advice);
+  return advice && h('span', {class: 'empty'}, prose(advice));
 }
 
 /** @param {any} explained */
-const list = ({about, reasons}) => h('ul', null, reasons.map((/** @type {any} */ reason) =>
-  h('li', null, capital(plain(reason.text, reason.values)).replace(/\.?$/, '. '), adviceOf(reason, about))));
+const list = ({reasons}) => h('ul', null, reasons.map((/** @type {any} */ reason) =>
+  h('li', null, prose(capital(plain(reason.text, reason.values)).replace(/\.?$/, '. ')), adviceOf(reason))));
 
 /** @param {any} explained @param {any} title */
 const notice = ({reasons, ...explained}, title) => h('section', {class: 'notice hint', 'aria-label': 'Why', 'data-key': explained.id + explained.name},
   title && h('strong', null, title),
-  list({about: explained.about, reasons: reasons.filter((/** @type {any} */ {cause}) => isCause(explained.about, cause))}));
+  list({reasons: reasons.filter((/** @type {any} */ {cause}) => isCause(explained.about, cause))}));
 
 /** Links to the object of an explanation. The reasons say the same as the summary of a single task. @param {any} explained */
 function titleOf({about, id, name, summary, values, reasons}) {

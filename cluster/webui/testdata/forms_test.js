@@ -42,6 +42,7 @@ assert.equal(stateful.upgradeStrategy.maximumOverCapacity, 0);
 stateful.container.volumes[1].persistent.backup = {live: true};
 assert.deepEqual(edited({volumes: 'data:/data:2048MB\nseed:/seed:ro'}, stateful), stateful);
 assert.deepEqual(edited({volumes: 'data:/data:3GB'}, stateful).container.volumes.at(-1).persistent, {name: 'data', size: 3072, backup: {live: true}});
+assert.equal(edited({volumes: 'data:/data:shared'}, stateful).container.volumes.at(-1).persistent.shared, true);
 assert.throws(() => edited({volumes: '/data'}), /Volumes: expected/);
 
 const job = {name: 'report', owner: '', command: 'set -e\nreport\n', description: '', cpus: 1, mem: 32, disk: 0, retries: 2, schedule: '@daily', scheduleTimeZone: 'UTC', parents: [],
@@ -60,7 +61,7 @@ assert.deepEqual(edited({cmd: '["serve", "-v"]'}), {...service, args: ['serve', 
 assert.deepEqual(edited({cmd: '[ "$A" ] && serve'}, app).cmd, '[ "$A" ] && serve');
 assert.deepEqual(edited({cmd: 'run'}, service), {...app, cmd: 'run'});
 assert.throws(() => edited({cmd: '["serve"'}), /Command: expected/);
-assert.throws(() => edited({domain: 'shop.test'}, {}), /Port: enter the port/);
+assert.deepEqual(edited({domain: 'shop.test'}, {}).portDefinitions, []); // Marathon refuses this.
 assert.equal(edited({domain: 'shop.test', port: 80}, {}).container.portMappings[0].containerPort, 80);
 
 const canary = {...app, upgradeStrategy: {maximumOverCapacity: 1, canary: {}}};

@@ -107,7 +107,7 @@ func secondWriter(created *pb.App, formers []former) (path, text string) {
 			if theirs, writes := appdata.MountOf(f.app, own.Name); writes && theirs.Path == own.Path && !(theirs.Shared && own.Shared) {
 				return own.Field(),
 					fmt.Sprintf("%s already writes to the volume %s, and a second copy of its program can destroy the data. If you have renamed it, "+
-						"add --prune or delete %[1]s first; the volume keeps its data. To run both, declare them in one file", f.Id, own.Name)
+						"use `troupe apply --prune`, or delete %[1]s first; the volume keeps its data. To run both, declare them in one file", f.Id, own.Name)
 			}
 		}
 	}

@@ -103,7 +103,7 @@ func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*p
 // NewForRevision is like New for a request that starts the result of Project.NewRevision.
 func NewForRevision(request *pb.StartOperation, planned []*pb.PlannedChange, next *pb.Revision, c Cluster) (*pb.Operation, *pb.Refused) {
 	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
-	o.Request.Acceptance, o.Request.Steps = nil, nil // They apply only to the start.
+	o.Request.Acceptance, o.Request.Steps, o.Request.MissingSecrets = nil, nil, nil // They apply only to the start.
 	o.Request.Revocable = append(o.Request.Revocable, next.GetSecrets()...)
 	o.Inherited = slices.DeleteFunc(proto.CloneOf(next).GetApps(), func(a *pb.RevisedApp) bool { return !a.Changed })
 	refused := o.plan(planned)

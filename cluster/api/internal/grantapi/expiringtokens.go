@@ -47,7 +47,7 @@ func tokenTroubles(grantee *local.Grantee, now time.Time) (found []*trouble.Trou
 			Kind: "token_expiring", Since: float64(max(since.Unix(), token.Created)),
 			Key: "token " + name + " " + grant.Group + ": ", Group: grant.Group, Affected: []string{"token " + name}, AffectedCount: 1,
 			Step: reason.Do(reason.ListTokens),
-			Text: fmt.Sprintf("the token %s for %s %s; give its clients a new token, then run `troupe token revoke %[1]s`", name, grant.Group, state),
+			Text: fmt.Sprintf("the token %s for %s %s; give its clients a new token, then use `troupe token revoke %[1]s`", name, grant.Group, state),
 		})
 	}
 	return found

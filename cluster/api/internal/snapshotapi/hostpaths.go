@@ -190,7 +190,7 @@ func (s *Server) findFolder(one *snapshots.Snapshot, request *snapshots.RestoreS
 	}
 	a := ordered.First(s.View.Agents(nil), func(a *view.Agent) bool { return a.Fact.Agent.GetHostname() == host && a.Fact.Connected })
 	if a == nil {
-		return web.Refuse(http.StatusNotFound, fmt.Sprintf("no agent on %.200q is connected; choose a host of `troupe agents` with --host", host))
+		return web.Refuse(http.StatusNotFound, fmt.Sprintf("no agent on %.200q is connected; choose a host in `troupe agents`", host))
 	}
 	if problem := problemOf(a); problem != "" {
 		return web.Refuse(http.StatusConflict, problem)

@@ -69,7 +69,7 @@ func (s *Server) beginRestore(r *http.Request, request *snapshots.ReplaceVolumes
 		if err := requireFor(access.Rights(r), rights.Deployer, one.Volume); err != nil {
 			return nil, err
 		}
-		volume := &snapshots.RestoredVolume{Name: one.Volume, Snapshot: one.Id}
+		volume := &snapshots.RestoredVolume{Name: one.Volume, Snapshot: one.Id, Host: request.Host}
 		current := ordered.First(existing, func(v *marathon.VolumeStatus) bool { return v.Id == one.Volume })
 		if current == nil || current.Lost && current.Size == 0 {
 			volume.Size = one.Size
@@ -151,7 +151,8 @@ func messageOf(err error) string {
 
 func (s *Server) addGenerations(ctx context.Context, restore *snapshots.VolumeRestore, call serviceCall) error {
 	for _, one := range restore.Volumes {
-		added, err := call.volume(ctx, restore.Manager, http.MethodPost, one.Name, "::restore?online=true", map[string]int64{"size": one.Size})
+		settings := map[string]any{"size": one.Size, "host": one.Host}
+		added, err := call.volume(ctx, restore.Manager, http.MethodPost, one.Name, "::restore?online=true", settings)
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func (s *Server) checkSetup(r *http.Request, request *snapshots.Setup) error {
 	}
 	if status.Settings.GetReadOnly() && !request.Settings.ReadOnly { // Another address can lead to the same repository.
 		return web.Refuse(http.StatusConflict, "this cluster is a drill, which takes no snapshots; if the real cluster is lost, "+
-			"repeat `troupe restore --kit` with --force instead of --drill")
+			"repeat the restore with `troupe restore --kit=FILE --force`")
 	}
 	for _, at := range slices.Concat(request.Settings.SkippedPaths, request.Settings.LivePaths) {
 		if !path.IsAbs(at) || at != path.Clean(at) {

@@ -179,7 +179,7 @@ func validatePersistent(p *refusal.Problems, at string, a *pb.App, volume *pb.Vo
 		p.Add(at+"/persistent/singleWriter", "can't be used with 'shared: true' or the mode RO; set it in the one app that writes to the volume")
 	}
 	if a.GetInstances() > 1 && !disk.GetShared() && a.Members == nil {
-		p.Add("/instances", "expected at most 1, or 'shared: true' if several instances can use the volume %s at the same time", name)
+		p.Add("/instances", "expected at most 1, because of the volume %s; if several instances can use it at the same time, set its option shared", name)
 	}
 	if Resident(a) {
 		p.Add(at+"/persistent/name", "an app can't have persistent volumes both with and without a name")

@@ -40,7 +40,7 @@ func (g *Ingress) passwordProblem(now time.Time, id string) (problem *pb.DomainP
 }
 
 func (g *Ingress) problemOf(now time.Time, id string, p password) (problem *pb.DomainProblem) {
-	secret, rename := secrets.Name(p.label), "Name another secret: "+text.ShellLine("troupe", "app", "update", id)+" --password=SECRET"
+	secret, rename := secrets.Name(p.label), "Name another secret with `"+text.ShellLine("troupe", "app", "update", id)+" --password=SECRET`."
 	if err := p.check(id); err != nil {
 		return &pb.DomainProblem{Cause: unusablePasswords, Text: "all requests are denied: " + err.Error(), Advice: rename}
 	}

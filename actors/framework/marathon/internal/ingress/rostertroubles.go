@@ -99,7 +99,7 @@ func (g *Ingress) absence(now time.Time, m *rosterEntry, haproxyApps func() []st
 			addAffected(one, id)
 		}
 	}
-	one.Text = "load balancer on " + b.Host + " " + state + " (if it was removed, run `" + text.ShellLine("troupe", "forget", "lb", b.Host) + "`)"
+	one.Text = "load balancer on " + b.Host + " " + state + " (if it was removed, use `" + text.ShellLine("troupe", "forget", "lb", b.Host) + "`)"
 	return one
 }
 

@@ -146,7 +146,7 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 	if g.failing.Has(r.sent.AppId) && len(served.Backends) > 0 {
 		problem := &pb.DomainProblem{
 			Cause: "requests_failing", Text: "nearly all requests get no response or a status of 500 or more, although its instances are ready",
-			Advice: "Look for the cause in the app's output: " + text.ShellLine("troupe", "app", "logs", r.sent.AppId, "--tail=50"),
+			Advice: "Look for the cause in `" + text.ShellLine("troupe", "app", "logs", r.sent.AppId, "--tail=50") + "`.",
 		}
 		if !g.failsRequests(now, r) {
 			problem.Text = "nearly all requests have failed, and no load balancer has seen a recovery yet"
@@ -204,7 +204,7 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 	case c.isCurrent(now) && c.stored.FormerDirectory != "":
 		return &pb.DomainProblem{
 			Cause: keptCause, Text: "its certificate is from the former ACME server " + c.stored.FormerDirectory + ", and is kept until " + c.renewal().Format(minuteFormat),
-			Advice: "If clients trust the current server, replace it: " + renewCommand(domain),
+			Advice: "If clients trust the current server, replace it with " + renewCommand(domain) + ".",
 		}
 	case c.isCurrent(now):
 	case c.problem != "":
@@ -220,7 +220,7 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 			advice += ", or within a minute after you correct the address"
 		}
 		if advice += "."; !c.isThrottled(now) {
-			advice += " To order at once: " + renewCommand(domain)
+			advice += " To order at once, use " + renewCommand(domain) + "."
 		}
 		return &pb.DomainProblem{Cause: "order_failed", Text: lack + "the order failed: " + failure.Reason, Advice: advice}
 	case !has && c.pending && now.Sub(c.started) >= slowOrder:
@@ -234,7 +234,9 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 	return nil
 }
 
-func renewCommand(domain string) string { return text.ShellLine("troupe", "app", "renew", domain) }
+func renewCommand(domain string) string {
+	return "`" + text.ShellLine("troupe", "app", "renew", domain) + "`"
+}
 
 // expiresSoon reports whether the expiry needs attention. An ordered certificate with a short lifetime is always close
 // to it, so it counts only if its renewal is overdue.
@@ -348,6 +350,6 @@ func (g *Ingress) HAProxyHosts(now time.Time) (hosts []string) {
 func denial(label string) *pb.DomainProblem {
 	return &pb.DomainProblem{
 		Cause: "protection_unsupported", Text: "the built-in load balancer denies all requests, because it can't enforce the label " + label,
-		Advice: "Set --password or --allow with troupe app update, and then remove the label. Or serve the app with HAProxy (troupe lb --domain_certificates).",
+		Advice: "Use `troupe app update --password=SECRET` or `troupe app update --allow=RANGE`, and then remove the label. Or serve the app with HAProxy (`troupe lb --domain_certificates`).",
 	}
 }

@@ -90,7 +90,8 @@ func (g *Ingress) failingInstance(now time.Time, r *route, served *pb.Domain) *p
 			if n := slices.Index(served.Backends, address); n >= 0 && b.connected(now) && served.Versions[n] != r.sent.Canary {
 				return &pb.DomainProblem{
 					Cause: InstanceFailing, Text: "nearly all requests to the instance at " + address + " get no response or a status of 500 or more",
-					Advice: "An HTTP health check replaces such an instance by itself. To replace it now: " + text.ShellLine("troupe", "app", "restart", r.sent.AppId),
+					Advice: "An HTTP health check replaces such an instance by itself. To replace it now, use `" +
+						text.ShellLine("troupe", "app", "restart", r.sent.AppId) + "`.",
 				}
 			}
 		}

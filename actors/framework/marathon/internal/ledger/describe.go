@@ -96,7 +96,7 @@ func (l *Ledger) Obstacle(g *Entry) string {
 		return ""
 	case g.Lost:
 		return fmt.Sprintf("volume %s was on %s, and hasn't been restored yet. Wait for `troupe restore --kit`, or repeat it. Otherwise, let that host join "+
-			"the cluster, or run `troupe volume restore %[1]s` with --snapshot, a file or --empty%[3]s", g.Name, g.Host, l.alternatives(g))
+			"the cluster, or %s%s", g.Name, g.Host, restoreAdvice(g), l.alternatives(g))
 	case !g.Created:
 		return fmt.Sprintf("volume %s is being created on %s%s; if that host is lost, %s", g.Name, g.Host, l.failure(g), restoreAdvice(g))
 	case l.isLacking(g):
@@ -150,7 +150,7 @@ func (l *Ledger) Withheld(g *Entry) string {
 }
 
 func restoreAdvice(g *Entry) string {
-	return fmt.Sprintf("continue on another host with `troupe volume restore %s FILE --host=HOST`, or with --snapshot=latest or --empty instead of FILE", g.Name)
+	return fmt.Sprintf("continue on another host with `troupe volume restore %s --host=HOST (FILE | --snapshot=latest | --empty)`", g.Name)
 }
 
 // failure returns the error that the agent of an entry has reported, as a suffix.
@@ -166,10 +166,10 @@ func (l *Ledger) damage(g *Entry) string {
 	switch r := l.found(g).GetRecord(); {
 	case l.copies[g.Uuid] == nil, !g.Created:
 	case !l.isIntact(g) && r == nil && l.failure(g) != "":
-		return fmt.Sprintf("volume %s can't be used on %s: %s. If only that file is damaged, remove it, and run `troupe volume use %[1]s --host=%[2]s`. "+
+		return fmt.Sprintf("volume %s can't be used on %s: %s. If only that file is damaged, remove it, and continue with `troupe volume use %[1]s --host=%[2]s`. "+
 			"Otherwise, mount or repair the disk, or %[4]s%[5]s", g.Name, g.Host, volumes.Refusal(l.found(g), ""), restoreAdvice(g), l.alternatives(g))
 	case !l.isIntact(g) && r == nil && g.Seen == nil && !g.Used: // Earlier versions didn't record the use by jobs.
-		return fmt.Sprintf("volume %s is from an earlier version, and has no files on %s. If no app or job has ever written to it, run "+
+		return fmt.Sprintf("volume %s is from an earlier version, and has no files on %s. If no app or job has ever written to it, use "+
 			"`troupe volume restore %[1]s --empty --host=%[2]s`. Otherwise, mount its disk", g.Name, g.Host)
 	case !l.isIntact(g) && (r == nil || continues(r, g)):
 		return fmt.Sprintf("volume %s can't be used on %s: %s. Mount or repair the disk, or %s%s",

@@ -166,7 +166,7 @@ func TestDamagedRecord(t *testing.T) {
 	w := newWorld(t)
 	found := w.disks["h1"].Found
 	found.Record, found.Error = nil, "record: it is damaged"
-	w.expect("remove it, and run `troupe volume use /data --host=h1`")
+	w.expect("remove it, and continue with `troupe volume use /data --host=h1`")
 	found.Record, found.Error = &wire.DiskRecord{Id: found.Id, Name: name, Generation: 1, ClusterId: "c", Used: true}, "" // from the agent
 	w.expect("troupe volume use")
 	w.Choose(w, w.on("h1"))
@@ -178,7 +178,7 @@ func TestUnusedVolumeOfEarlierVersion(t *testing.T) {
 	w := newWorld(t)
 	g := w.on("h1")
 	g.Seen, g.Used, w.disks["h1"].Found = nil, false, &wire.FoundVolume{Id: g.Id}
-	w.expect("If no app or job has ever written to it, run `troupe volume restore /data --empty --host=h1`")
+	w.expect("If no app or job has ever written to it, use `troupe volume restore /data --empty --host=h1`")
 }
 
 func TestUnmountedDisk(t *testing.T) {

@@ -63,7 +63,7 @@ var remedies = [reasons]struct{ offers, advice, step, action string }{
 	InsufficientDisk:   {"had too little disk", reason.AddRoom, "", ""},
 	InsufficientGpus:   {"had too few GPUs", "Tasks don't share GPUs. " + reason.EnableGPUs + ".", "", ""},
 	InsufficientPorts: {"did not have the requested port",
-		"Request a fixed port (requirePorts, hostPort) only if necessary. Apps with a domain (--domain) share the ports 80 and 443.", "", ""},
+		"Request a fixed port (requirePorts, hostPort) only if necessary. Apps with a domain share the ports 80 and 443.", "", ""},
 	DeclinedScarceResources: {"had GPUs, which are reserved for apps that need them",
 		"To use these agents, start Marathon with --gpu_scheduling_behavior=unrestricted.", "", ""},
 }

@@ -21,11 +21,8 @@ const (
 	StatusUnavailable = 503
 )
 
-// Codes of refusals whose texts name flags or commands, so that the web UI can use its own words.
-const (
-	codeDeploying   = "deploying"
-	codeOnlySecrets = "only_secrets"
-)
+// codeDeploying lets the web UI use its own words, because the texts name the flag --force, which many commands have.
+const codeDeploying = "deploying"
 
 func refuse(status int32, format string, args ...any) *pb.Refused {
 	return &pb.Refused{Status: status, Message: fmt.Sprintf(format, args...)}
@@ -51,16 +48,10 @@ func Deploying(format string, args ...any) *pb.Refused {
 	return &pb.Refused{Status: StatusConflict, Code: codeDeploying, Message: fmt.Sprintf(format, args...)}
 }
 
-// VolumeInUse refuses a request until the apps of a volume are stopped.
-func VolumeInUse(format string, args ...any) *pb.Refused {
-	return &pb.Refused{Status: StatusConflict, Code: calls.CodeVolumeInUse, Message: fmt.Sprintf(format, args...)}
-}
-
 // OnlySecrets refuses a rollback that would undo nothing but a change of these secrets.
 func OnlySecrets(names []string) *pb.Refused {
-	return &pb.Refused{Status: StatusInvalid, Code: codeOnlySecrets, Message: fmt.Sprintf(
-		"Nothing was changed, because only the secret %s differs, and a rollback keeps its value. To restore that: troupe secret rollback %s",
-		strings.Join(names, ", "), names[0])}
+	return Invalid("Nothing was changed, because only the secret %s differs, and a rollback keeps its value. "+
+		"To restore that, use `troupe secret rollback %s`", strings.Join(names, ", "), names[0])
 }
 
 // Unaccepted refuses a request that doesn't accept all its consequences. It returns nil if it does, or if it has no acceptance.

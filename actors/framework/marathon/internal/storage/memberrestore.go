@@ -61,7 +61,8 @@ func (v View) refuseMemberRestore(name string, hasFiles, confirmed bool) *pb.Ref
 	member := definition.MemberName(set.GetId(), number)
 	if hasFiles {
 		return refusal.Conflict("Volume %s belongs to the member %s, and restored files wouldn't fit those of the other members. To replace only this member, "+
-			"use --empty; it then copies the data from them. To return the whole database to these files, add --whole_set, which stops %s and empties the others",
+			"use `troupe volume restore %[1]s --empty`; it then copies the data from them. To return the whole database to these files, "+
+			"use `troupe volume restore --whole_set`, which stops %[3]s and empties the others",
 			name, member, set.GetId())
 	}
 	// A lost host's tasks stay healthy until they are unreachable, and those that another restore stops until they have ended.

@@ -42,7 +42,7 @@ func (v View) Obstacle(def *pb.App) (first *pb.VolumeRecord, problem string) {
 		case v.switching.Has(name), g == nil && v.ledger.Restoring(name) != nil:
 			return nil, fmt.Sprintf("volume %s is being replaced by a restore; if that was interrupted, repeat `troupe volume restore`", name)
 		case g == nil && len(v.ledger.Of(name)) > 0:
-			return nil, fmt.Sprintf("volume %s was deleted; fill it again with `troupe volume restore %[1]s` and --snapshot=latest or a file, or start without data with `troupe volume create %[1]s`", name)
+			return nil, fmt.Sprintf("volume %s was deleted; fill it again with `troupe volume restore %[1]s (FILE | --snapshot=latest)`, or start without data with `troupe volume create %[1]s`", name)
 		case g == nil:
 			return nil, fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s`", name)
 		case !v.ledger.Usable(g):

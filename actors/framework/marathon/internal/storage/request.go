@@ -193,7 +193,7 @@ func (v View) refuseMounted(name string) *pb.Refused {
 			return refusal.Conflict("Volume %s may be in use by %s on %s; wait until `troupe agents` shows that host as unreachable, "+
 				"or stop the app with `troupe app scale %[2]s 0`", name, i.App.id(), i.At.Host)
 		default:
-			return refusal.VolumeInUse("Volume %s is in use by %s on %s; stop it first with `troupe app scale %[2]s 0`", name, i.App.id(), i.At.Host)
+			return refusal.Conflict("Volume %s is in use by %s on %s; stop it first with `troupe app scale %[2]s 0`", name, i.App.id(), i.At.Host)
 		}
 	}
 	switch unfinished, active := v.Apps.Runs(name); {
@@ -234,7 +234,7 @@ func (t Turn) useVolume(msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused) {
 		for _, g := range found {
 			ids = append(ids, fmt.Sprintf("%s (generation %d)", t.ledger.ID(g), g.Generation))
 		}
-		return nil, refusal.Conflict("Volume %s has several copies on %s: %s; choose one with --generation, or by its ID", name, msg.Host, strings.Join(ids, ", "))
+		return nil, refusal.Conflict("Volume %s has several copies on %s: %s; choose one by its ID", name, msg.Host, strings.Join(ids, ", "))
 	}
 	g := found[0]
 	if why := t.ledger.Unfit(g); why != "" {

@@ -167,9 +167,9 @@ func (t Turn) discardVolume(g *pb.VolumeRecord, acceptance *consequence.Acceptan
 	case g.State != pb.VolumeRecord_CURRENT || !slices.ContainsFunc(t.ledger.Of(g.Name), isNext):
 		return refusal.Conflict("Volume %s is not being replaced by a restore", t.ledger.ID(g))
 	case !t.ledger.Available(g): // Its files may only be hidden, and their deletion would free no space now.
-		return refusal.Conflict("Volume %s is not available on %s, so it is not deleted; restore it without --discard_current", g.Name, g.Host)
+		return refusal.Conflict("Volume %s is not available on %s, so it is not deleted; restore it without discarding the current files", g.Name, g.Host)
 	case slices.ContainsFunc(t.ledger.Of(g.Name), mayNotFit):
-		return refusal.Conflict("Volume %s is not deleted, because its next generation needs more than its %d MB, and has no reservation yet; restore it with --size=%[2]dMB",
+		return refusal.Conflict("Volume %s is not deleted, because its next generation needs more than its %d MB, and has no reservation yet; use `troupe volume restore --discard_current --size=%[2]dMB`",
 			g.Name, g.Reserved)
 	case unaccepted != nil:
 		return unaccepted

@@ -105,7 +105,7 @@ func (v View) CheckWriters(p *refusal.Problems, changes []definition.Change) {
 				if theirs, _ := appdata.MountOf(other, mount.Name); !writerOf(c.After, mount).Copies(writerOf(other, theirs)) {
 					continue
 				}
-				who, advice := other.GetId()+" already", "delete "+other.GetId()+" first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
+				who, advice := other.GetId()+" already", "delete "+other.GetId()+" first, or apply the file of its group with `troupe apply --prune`; the volume keeps its data. To run both, declare them in one file"
 				if slices.ContainsFunc(changes, func(declared definition.Change) bool { return declared.After == other }) {
 					who, advice = other.GetId()+" in another file", "apply only one of them. To run both, declare them in one file"
 				} else if v.Apps.Get(other.GetId()).definition() == nil {

@@ -225,7 +225,7 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 		if err != nil {
 			return err
 		}
-		api.Certificate, api.Passwords = certifier.Certificate, s.secrets().Passwords
+		api.Certificate, api.Passwords, api.MissingSecrets = certifier.Certificate, s.secrets().Passwords, s.secrets().Missing
 		return nil
 	}
 	return s.lead(ctx, func() framework.Scheduler { return marathon.New(f.scheduler) },
