@@ -238,7 +238,9 @@ func (s *snapshot) with(fetched *pb.RoutesFetched) *snapshot {
 		maps.Copy(next.routes, s.routes)
 	}
 	for _, route := range fetched.Routes {
-		next.routes[route.AppId] = route
+		if next.routes[route.AppId] = route; proto.Equal(route, &pb.Route{AppId: route.AppId}) { // It was removed.
+			delete(next.routes, route.AppId)
+		}
 	}
 	if pb.ChallengeToken(pb.ChallengePath+fetched.Thumbprint) != "" { // It has the same alphabet.
 		next.thumbprint = fetched.Thumbprint

@@ -152,3 +152,11 @@ func TestBalancersBeginWithDifferentInstances(t *testing.T) {
 		t.Errorf("all balancers begin at %v", first)
 	}
 }
+
+func TestRemovalKeepsOtherRoutes(t *testing.T) {
+	domains := []*pb.Domain{{Name: "shop.example"}}
+	before := (&snapshot{}).with(&pb.RoutesFetched{Routes: []*pb.Route{{AppId: "/a", Domains: domains}, {AppId: "/b", Domains: domains}}})
+	if after := before.with(&pb.RoutesFetched{Routes: []*pb.Route{{AppId: "/a"}}}); len(after.routes) != 1 || after.routes["/b"] == nil {
+		t.Errorf("routes: %v", after.routes)
+	}
+}

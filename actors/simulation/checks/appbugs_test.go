@@ -168,7 +168,7 @@ var appBugs = []*bug{
 		plant: func() mistake {
 			sent := 0
 			return mistake{sent: change(func(fetched *pb.RoutesFetched) []actors.Message {
-				if len(fetched.Routes) > 0 {
+				if len(fetched.Routes) > 0 && len(fetched.Routes[0].Domains) > 0 {
 					before := sent
 					if sent = len(fetched.Routes[0].Domains[0].Backends); sent < before {
 						fetched.Routes = nil

@@ -55,7 +55,9 @@ func (b balancer) Receive(ctx actors.Context, msg actors.Message) {
 			b.backends = nil
 		}
 		for _, route := range msg.Routes {
-			b.backends = route.Domains[0].Backends
+			if b.backends = nil; len(route.Domains) > 0 {
+				b.backends = route.Domains[0].Backends
+			}
 		}
 	}
 	ctx.Send(actors.PID{Name: SchedulerName, Address: ctx.Self().Address}, next)

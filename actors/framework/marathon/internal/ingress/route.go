@@ -63,10 +63,12 @@ type Ingress struct {
 	ReadOnly bool
 
 	term string // empty until the first balancer connects
-	// number counts the changes of routes. Balancers that haven't confirmed complete get all routes, because one was removed.
+	// number counts the changes of routes. Balancers that haven't confirmed complete get all routes, because a removal was forgotten.
 	number, complete uint64
 	routes           ordered.Map[string, *route]  // by app ID
 	domains          ordered.Map[string, *domain] // by name
+	// removed contains the numbers of the changes that have removed routes, by app ID, oldest first.
+	removed ordered.Map[string, uint64]
 	// dirty contains the apps whose routes may have changed in this turn.
 	//
 	// Invariant: it is empty between turns.
@@ -128,6 +130,8 @@ type balancer struct {
 
 const (
 	maxBalancers = 1000
+	// maxRemoved is the number of removals that a balancer can miss before it gets all routes.
+	maxRemoved = 1000
 	// maxRoutesWait limits the time for which a request waits for changes.
 	maxRoutesWait = 2 * time.Second
 	// A balancer that has confirmed a change gets the next ones together, after changePause for each pausedGroup balancers, and at
@@ -286,6 +290,11 @@ func (g *Ingress) sendRoutes(s *framework.Session, out *journal.Journal, b *bala
 				fetched.Routes = append(fetched.Routes, r.sent)
 			}
 		}
+		for id, number := range g.removed.All() {
+			if !fetched.Complete && number > b.last.Number {
+				fetched.Routes = append(fetched.Routes, &pb.Route{AppId: id})
+			}
+		}
 	}
 	out.Send(b.waiter, fetched)
 }
@@ -379,8 +388,7 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 	if len(r.specs) == 0 {
 		g.routes.Delete(id)
 		if r.sent != nil {
-			g.number++
-			g.complete, g.changed = g.number, true
+			g.noteRemoval(id)
 		}
 		return
 	}
@@ -429,7 +437,19 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 	if !proto.Equal(next, r.sent) {
 		g.number++
 		r.sent, r.number, g.changed = next, g.number, true
+		g.removed.Delete(id)
 	}
+}
+
+// noteRemoval makes the removal of a route a change. Balancers get it as a route with only the ID of the app.
+func (g *Ingress) noteRemoval(id string) {
+	if oldest, number, _ := g.removed.Oldest(); g.removed.Len() == maxRemoved {
+		g.removed.Delete(oldest)
+		g.complete = number
+	}
+	g.number++
+	g.removed.Set(id, g.number)
+	g.changed = true
 }
 
 // servedAs returns the claim whose instances and rules apply to the requests for another one. A name with a certificate is served
