@@ -127,7 +127,8 @@ func (f *fleet) awaitInstances(ctx context.Context) int {
 		missing := len(f.projects) * (f.replicas + 2)
 		for _, task := range list.Tasks {
 			hasPower := slices.ContainsFunc(f.hosts, func(h *fleetHost) bool { return h.address == task.Host && h.IsOn() })
-			if hasPower && task.State == "TASK_RUNNING" && (strings.HasSuffix(task.AppID, "/cache") || slices.Contains(task.HealthCheckResults, health{true})) {
+			isHealthy := strings.HasSuffix(task.AppID, "/cache") || slices.Contains(task.HealthCheckResults, health{true})
+			if hasPower && task.State == "TASK_RUNNING" && isHealthy {
 				used[task.Host] = true
 				missing--
 			}

@@ -99,7 +99,9 @@ func (a *Agent) requestTable(ctx actors.Context) {
 	n.changes, n.confirmations = changeSequence{}, ordered.Map[uint64, uint64]{}
 	if a.sharesNetwork() {
 		a.tellNetwork(ctx, &wire.UpdateMembers{AgentId: a.id(), All: true, Members: n.entries()})
-		a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: n.report, NeedsTable: true, HostsDigest: n.hostsDigest, Partial: true})
+		a.tellNetwork(ctx, &wire.UpdateRouter{
+			AgentId: a.id(), Report: n.report, NeedsTable: true, HostsDigest: n.hostsDigest, Partial: true,
+		})
 	}
 }
 
@@ -176,7 +178,8 @@ const maxConfirmations = 1000
 // withoutOwnMembers returns a copy without the master's knowledge of this agent's members, which can be outdated.
 func (a *Agent) withoutOwnMembers(change *routing.Change) *routing.Change {
 	return &routing.Change{
-		Range: change.Range, AllHosts: change.AllHosts, Hosts: change.Hosts, RemovedHosts: change.RemovedHosts, AllMembersIn: change.AllMembersIn,
+		Range: change.Range, AllHosts: change.AllHosts, Hosts: change.Hosts, RemovedHosts: change.RemovedHosts,
+		AllMembersIn:   change.AllMembersIn,
 		AllMembersOf:   slices.DeleteFunc(slices.Clone(change.AllMembersOf), func(id string) bool { return id == a.id() }),
 		Members:        slices.DeleteFunc(slices.Clone(change.Members), func(m *routing.Member) bool { return m.AgentId == a.id() }),
 		RemovedMembers: slices.DeleteFunc(slices.Clone(change.RemovedMembers), func(address string) bool { return routing.HoldsMember(a.network.block, address) }),

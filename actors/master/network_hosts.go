@@ -368,7 +368,8 @@ func (a *hostsChange) stored(ctx actors.Context, m *Master, _ bool) {
 }
 
 func (n *network) publishHosts(stored *routing.Allocation) {
-	change, latest := &routing.Change{Range: stored.Range, RemovedHosts: slices.Clone(stored.RemovedHosts)}, map[string]*routing.Host{}
+	change := &routing.Change{Range: stored.Range, RemovedHosts: slices.Clone(stored.RemovedHosts)}
+	latest := map[string]*routing.Host{}
 	for _, host := range stored.Hosts {
 		latest[host.AgentId] = host
 	}

@@ -161,7 +161,8 @@ func (m *Master) sendTable(ctx actors.Context) {
 	// Kills wait for their withdrawals, so these wait only while routers are busy with earlier ones.
 	// Launches wait for their members, so these wait only after other members, not after their new service.
 	isUrgent := isDue && (len(n.withdrawals) > 0 && len(n.rounds) == 0 || n.joins && !n.joined)
-	if !isDue && n.requested.Len() == 0 || n.pause != 0 && !isUrgent || n.table.Range == "" {
+	hasWork := isDue || n.requested.Len() > 0
+	if !hasWork || n.pause != 0 && !isUrgent || n.table.Range == "" {
 		return
 	}
 	if n.pause != 0 {

@@ -89,7 +89,9 @@ const (
 )
 
 func sortedEntries(set map[entry]bool) []entry {
-	return slices.SortedFunc(maps.Keys(set), func(a, b entry) int { return cmp.Or(cmp.Compare(a.kind, b.kind), strings.Compare(a.key, b.key)) })
+	return slices.SortedFunc(maps.Keys(set), func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), strings.Compare(a.key, b.key))
+	})
 }
 
 func (e entry) putIn(change *routing.Change, table *routing.Table) {

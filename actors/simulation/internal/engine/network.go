@@ -292,10 +292,13 @@ func (n *networkChecker) compare() string {
 // compareServices returns a difference between a router and Marathon.
 func (n *networkChecker) compareServices(h *AgentHost) string {
 	table, want := h.router.actor.Table(), n.published.Snapshot()
-	want.Services = slices.DeleteFunc(want.Services, func(s *routing.Service) bool { return table.Services[s.Id] == nil && !h.isRelated(s.Groups) })
+	want.Services = slices.DeleteFunc(want.Services, func(s *routing.Service) bool {
+		return table.Services[s.Id] == nil && !h.isRelated(s.Groups)
+	})
 	want.Endpoints = slices.DeleteFunc(want.Endpoints, func(e *routing.Endpoint) bool { return table.Services[e.Service] == nil })
 	got := table.Snapshot()
-	if !proto.Equal(&routing.Change{Services: got.Services, Endpoints: got.Endpoints}, &routing.Change{Services: want.Services, Endpoints: want.Endpoints}) {
+	got = &routing.Change{Services: got.Services, Endpoints: got.Endpoints}
+	if !proto.Equal(got, &routing.Change{Services: want.Services, Endpoints: want.Endpoints}) {
 		return fmt.Sprintf("has %v and %v instead of %v and %v", got.Services, got.Endpoints, want.Services, want.Endpoints)
 	}
 	if len(n.published.Services) > 0 && !table.HasServices {
@@ -309,7 +312,8 @@ func (h *AgentHost) compareMembers(containers map[string]*routing.Member, presen
 	table, targets := h.router.actor.Table(), h.targets()
 	for _, member := range table.Snapshot().Members {
 		// Routers that knew the members of a lost agent keep them.
-		if container := containers[member.Address]; present[member.AgentId] && (container == nil || !slices.Equal(container.Groups, member.Groups)) {
+		container := containers[member.Address]
+		if present[member.AgentId] && (container == nil || !slices.Equal(container.Groups, member.Groups)) {
 			return fmt.Sprintf("has the member %v for the container %v", member, container)
 		}
 	}

@@ -178,7 +178,8 @@ func (s *scene) awaitTargets(id string, n int) {
 		first := s.routerOf(id)
 		return first != nil && !slices.ContainsFunc(s.Agents, func(h *AgentHost) bool {
 			targets, routed := h.router.routes[h.virtual(id)]
-			return h.Running() && (routed || h.isRelated(first.table().Services[id].Groups)) && (!routed || len(targets) != n)
+			hasGroup := routed || h.isRelated(first.table().Services[id].Groups)
+			return h.Running() && hasGroup && (!routed || len(targets) != n)
 		})
 	})
 }

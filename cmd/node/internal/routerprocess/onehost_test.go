@@ -201,7 +201,8 @@ func TestNameServer(t *testing.T) {
 				if strings.HasPrefix(name, "db.blog.") { // an instance in another group
 					address = routing.MemberAddress(h.Block, 100)
 				}
-				response.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: address.AsSlice()}}
+				header := dns.RR_Header{Name: name, Rrtype: dns.TypeA, Class: dns.ClassINET}
+				response.Answer = []dns.RR{&dns.A{Hdr: header, A: address.AsSlice()}}
 				w.WriteMsg(response)
 			})
 			go server.ActivateAndServe()
