@@ -40,7 +40,7 @@ func TestWebUIRemovesServicesOfLostHost(t *testing.T) {
 	b.checkLayout("problems-lost-host")
 	for _, host := range []string{"127.0.0.1", balancerHost} {
 		b.visit("#/agents")
-		b.pressIn(host+"\tunreachable", "Remove…")
+		b.pressIn(host, "Remove…")
 		b.checkLayout("remove-host")
 		b.press("Remove")
 		b.awaitGone(host + "\tunreachable")
@@ -82,7 +82,7 @@ func TestWebUIVolumeFollowsAdvice(t *testing.T) {
 	b.press("Drain")
 	b.awaitText("“Move…” takes it to another host")
 	b.checkLayout("drain-pinned")
-	b.click("Move…")
+	b.clickOn("a", "Move…")
 	b.awaitText("Volume /shop/data")
 	b.press("Move…")
 	b.fill("host", "host2")
