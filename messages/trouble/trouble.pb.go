@@ -132,6 +132,8 @@ type Trouble struct {
 	Text string `protobuf:"bytes,3,opt,name=text" json:"text,omitempty"`
 	// Seconds since 1970; 0: unknown.
 	Since float64 `protobuf:"fixed64,4,opt,name=since" json:"since,omitempty"`
+	// The start of a finished deployment, in seconds since 1970; 0: unknown.
+	Began float64 `protobuf:"fixed64,23,opt,name=began" json:"began,omitempty"`
 	// Names of affected objects, such as "app /shop/web", limited to a few, and their total number.
 	Affected      []string `protobuf:"bytes,5,rep,name=affected" json:"affected,omitempty"`
 	AffectedCount uint32   `protobuf:"varint,6,opt,name=affected_count,json=affectedCount" json:"affected_count,omitempty"`
@@ -225,6 +227,13 @@ func (x *Trouble) GetText() string {
 func (x *Trouble) GetSince() float64 {
 	if x != nil {
 		return x.Since
+	}
+	return 0
+}
+
+func (x *Trouble) GetBegan() float64 {
+	if x != nil {
+		return x.Began
 	}
 	return 0
 }
@@ -361,12 +370,13 @@ const file_trouble_trouble_proto_rawDesc = "" +
 	"\n" +
 	"\x15trouble/trouble.proto\x12\x0etroupe.trouble\x1a\x13reason/reason.proto\"?\n" +
 	"\bTroubles\x123\n" +
-	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xe7\x04\n" +
+	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xfd\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x124\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x18.troupe.trouble.SeverityR\bseverity\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x14\n" +
-	"\x05since\x18\x04 \x01(\x01R\x05since\x12\x1a\n" +
+	"\x05since\x18\x04 \x01(\x01R\x05since\x12\x14\n" +
+	"\x05began\x18\x17 \x01(\x01R\x05began\x12\x1a\n" +
 	"\baffected\x18\x05 \x03(\tR\baffected\x12%\n" +
 	"\x0eaffected_count\x18\x06 \x01(\rR\raffectedCount\x12\x12\n" +
 	"\x04next\x18\a \x01(\tR\x04next\x12'\n" +

@@ -19,6 +19,10 @@ func (m *Marathon) noteFinished(s *framework.Session, d *pb.DeploymentRecord, re
 	if version.CheckMaster(m.versions, "notifications") != nil {
 		return
 	}
+	began := 0.0
+	if at, err := time.Parse(values.TimeFormat, d.GetDeployment().GetVersion()); err == nil {
+		began = inSeconds(at)
+	}
 	byGroup := map[string][]string{}
 	for _, id := range affected(d) {
 		byGroup[path.Dir(id)] = append(byGroup[path.Dir(id)], id)
@@ -27,7 +31,7 @@ func (m *Marathon) noteFinished(s *framework.Session, d *pb.DeploymentRecord, re
 		ids := byGroup[group]
 		event := &trouble.Trouble{
 			Kind: trouble.KindDeploymentFinished, Severity: trouble.Severity_NOTICE, Since: inSeconds(s.Now()), Group: group, AffectedCount: uint32(len(ids)),
-			Text: "the deployment of " + ids[0] + " " + result, Next: "troupe app show " + ids[0],
+			Text: "the deployment of " + ids[0] + " " + result, Next: "troupe app show " + ids[0], Began: began,
 		}
 		if len(ids) > 1 {
 			event.Text, event.Next = "the deployment of apps in "+strings.TrimSuffix(group, "/")+"/ "+result, "troupe app list"

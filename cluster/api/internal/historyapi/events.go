@@ -77,7 +77,7 @@ func eventOf(p *alerts.Problem, now time.Time) event {
 		e.Name = name
 	}
 	if p.Event {
-		e.Kind = history.Deployment
+		e.Kind, e.Time = history.Deployment, min(cmp.Or(int64(t.GetBegan()), p.Ended), p.Ended)
 	}
 	return e
 }

@@ -110,10 +110,10 @@ func TestWorstSpells(t *testing.T) {
 	host.Exits = []*history.Workload{exit("/shop/db", 365, "exited with status 1"), exit("/blog/db", 366, "failed"), exit("/shop/web", 570, "was stopped")}
 	s.mustAdd(t, "h1", host)
 	now := time.Unix(start+720, 0)
-	deployment := &trouble.Trouble{Group: "/shop", Summary: "the deployment of /shop/web has succeeded"}
+	deployment := &trouble.Trouble{Group: "/shop", Began: start + 545, Summary: "the deployment of /shop/web has succeeded"}
 	report := s.report()
 	report.Events = s.related([]event{
-		eventOf(&alerts.Problem{Event: true, Started: start + 545, Ended: start + 580, Trouble: deployment}, now),
+		eventOf(&alerts.Problem{Event: true, Started: start + 580, Ended: start + 580, Trouble: deployment}, now),
 		eventOf(&alerts.Problem{Started: start - 9000, Trouble: &trouble.Trouble{Hosts: []string{"h1"}, Summary: "a certificate expires"}}, now),
 		eventOf(&alerts.Problem{Started: start + 130, Trouble: &trouble.Trouble{Hosts: []string{"h9"}, Summary: "another host is lost"}}, now),
 	}, false)
