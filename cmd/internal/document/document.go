@@ -20,6 +20,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/troupe-project/troupe/cmd/internal/interrupt"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -61,6 +62,10 @@ const largestInput = 32 << 20
 
 // ReadInput reads a file of up to 32 MB, or the input if the path is "-".
 func ReadInput(path string, input io.Reader) ([]byte, error) {
+	return interrupt.Abandon(func() ([]byte, error) { return readInput(path, input) })
+}
+
+func readInput(path string, input io.Reader) ([]byte, error) {
 	if path != "-" {
 		file, err := os.Open(path)
 		if err != nil {

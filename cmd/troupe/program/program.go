@@ -8,18 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
+	"github.com/troupe-project/troupe/cmd/internal/interrupt"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/alert"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/commands/app"
@@ -45,9 +45,9 @@ func Main() { os.Exit(run(os.Args)) }
 
 // run runs a command line and returns the exit status.
 func run(args []string) int {
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, cancel := context.WithCancel(prepareSystem(interrupt.Context()))
 	defer cancel()
-	ctx = prepareSystem(ctx)
+	context.AfterFunc(interrupt.Context(), endReader)
 	target.Commands = sync.OnceValue(advisedCommands)
 	line := arguments(args)
 	root := newRootCommand(line)
@@ -64,6 +64,14 @@ func run(args []string) int {
 	}
 	fmt.Fprintf(os.Stderr, "%s: %s\n", command.CommandPath(), target.Advise(err.Error()))
 	return cli.StatusOf(err)
+}
+
+// endReader exits if an interrupted command that only reads is still busy, for example with a large table or a full pipe.
+func endReader() {
+	const cleanupTime = 2 * time.Second // to restore the terminal, and remove incomplete files
+	if time.Sleep(cleanupTime); target.OnlyReads.Load() {
+		os.Exit(1)
+	}
 }
 
 // simplifyError removes the name of Go's parsing function from an error.

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/troupe-project/troupe/cmd/internal/openssh"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 )
 
 // ErrConnection means that ssh couldn't connect, or has lost its connection. A step that has begun continues.
@@ -103,34 +104,22 @@ func (d *Dialer) authenticate(ctx context.Context, h *Host) (err error) {
 			return err
 		}
 	}
-	if d.password, err = askPassword(ctx, h.Destination); err != nil {
+	if d.password, err = askPassword(h.Destination); err != nil {
 		return err
 	}
 	return try()
 }
 
 // askPassword returns a line from the terminal.
-func askPassword(ctx context.Context, destination string) (string, error) {
-	terminal := int(os.Stdin.Fd())
-	state, err := term.GetState(terminal)
-	if err != nil {
+func askPassword(destination string) (string, error) {
+	input := int(os.Stdin.Fd())
+	if !term.IsTerminal(input) {
 		return "", fmt.Errorf("%s: sudo needs a password; run this command on a terminal, log in as root, or allow sudo without a password", destination)
 	}
 	fmt.Fprintf(os.Stderr, "Password for sudo on %s: ", destination)
 	defer fmt.Fprintln(os.Stderr)
-	var password []byte
-	read := make(chan error, 1)
-	go func() {
-		var err error
-		password, err = term.ReadPassword(terminal)
-		read <- err
-	}()
-	select {
-	case err := <-read:
-		return string(password) + "\n", err
-	case <-ctx.Done():
-		return "", errors.Join(context.Cause(ctx), term.Restore(terminal, state))
-	}
+	password, err := terminal.ReadPassword(input)
+	return string(password) + "\n", err
 }
 
 // detach runs the script $step in a unit of systemd, after earlier steps have ended. The script is stored in /run, which is in memory, so

@@ -2,7 +2,6 @@ package secretapi
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +11,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cmd/internal/interrupt"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/terminal"
 )
 
 // ReadLine reads a secret line from standard input. On a terminal, it prompts for it and doesn't show it.
@@ -21,7 +22,7 @@ func ReadLine(command *cobra.Command, what string) (string, error) {
 	if file, isFile := command.InOrStdin().(*os.File); isFile && term.IsTerminal(int(file.Fd())) {
 		value, err = Prompt(command, int(file.Fd()), "Enter the "+what)
 	} else {
-		value, err = io.ReadAll(io.LimitReader(command.InOrStdin(), secretstore.MaxValueBytes))
+		value, err = ReadValue(command.InOrStdin())
 	}
 	if err != nil {
 		return "", fmt.Errorf("read the %s: %w", what, err)
@@ -32,29 +33,16 @@ func ReadLine(command *cobra.Command, what string) (string, error) {
 	return string(value), nil
 }
 
+// ReadValue reads one byte more than a secret may have, so that a longer value is refused.
+func ReadValue(input io.Reader) ([]byte, error) {
+	return interrupt.Abandon(func() ([]byte, error) { return io.ReadAll(io.LimitReader(input, secretstore.MaxValueBytes+1)) })
+}
+
 // Prompt reads a line from a terminal without showing it.
-func Prompt(command *cobra.Command, terminal int, question string) (value []byte, err error) {
-	state, err := term.GetState(terminal)
-	if err != nil {
-		return nil, err
-	}
+func Prompt(command *cobra.Command, input int, question string) ([]byte, error) {
 	fmt.Fprintf(command.ErrOrStderr(), "%s: ", question)
 	defer fmt.Fprintln(command.ErrOrStderr())
-	type line struct {
-		value []byte
-		err   error
-	}
-	typed := make(chan line, 1)
-	go func() {
-		value, err := term.ReadPassword(terminal)
-		typed <- line{value, err}
-	}()
-	select {
-	case got := <-typed:
-		return got.value, got.err
-	case <-command.Context().Done(): // Without this, the terminal would stay silent after Ctrl-C.
-		return nil, errors.Join(command.Context().Err(), term.Restore(terminal, state))
-	}
+	return terminal.ReadPassword(input)
 }
 
 // WithoutLineEnd removes the end of a single line of text, such as a password. Keys and binary data need all their bytes.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -69,7 +68,7 @@ func (s source) input(command *cobra.Command, name string) ([]byte, error) {
 	} else if file, isFile := input.(*os.File); isFile && *s.file == "" && term.IsTerminal(int(file.Fd())) {
 		return secretapi.Prompt(command, int(file.Fd()), "Value of "+name)
 	}
-	return io.ReadAll(io.LimitReader(input, secretstore.MaxValueBytes+1))
+	return secretapi.ReadValue(input)
 }
 
 // unusualEncoding describes the encodings that editors and shells on Windows produce; empty for others.
