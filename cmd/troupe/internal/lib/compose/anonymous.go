@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
@@ -69,6 +71,7 @@ func (p *Project) keepImageVolumes(ctx context.Context, cluster Cluster, images 
 	declared, failures := make([][]string, len(p.Apps)), make([]error, len(p.Apps))
 	var lookups errgroup.Group
 	lookups.SetLimit(imageLookups)
+	requests := map[string]func() ([]string, error){}
 	for i, one := range p.Apps {
 		image := images[one.ID]
 		if image == "" || p.awaitsBuild(one) || isReleaseStep(one.Fields) {
@@ -78,8 +81,17 @@ func (p *Project) keepImageVolumes(ctx context.Context, cluster Cluster, images 
 		if p.existing.Apps[one.ID] != nil {
 			hosts, _ = cluster.Hosts(ctx, one.ID) // Without them, any agent is queried.
 		}
+		key := image
+		if !strings.Contains(image, "@") { // Agents can have different images for a tag.
+			key = fmt.Sprint(image, sortedKeys(hosts))
+		}
+		if requests[key] == nil {
+			requests[key] = sync.OnceValues(func() ([]string, error) { return cluster.ImageVolumes(ctx, image, sortedKeys(hosts)) })
+		}
+		request := requests[key]
 		lookups.Go(func() error {
-			declared[i], failures[i] = cluster.ImageVolumes(ctx, image, sortedKeys(hosts))
+			paths, err := request()
+			declared[i], failures[i] = slices.Clone(paths), err
 			return nil
 		})
 	}

@@ -46,11 +46,9 @@ func (p *Project) localNames(service types.ServiceConfig) []string {
 
 // builderOf returns the service whose build gives a service its image: itself, or the one that builds an image of that name.
 func (p *Project) builderOf(service types.ServiceConfig) (builder types.ServiceConfig, found bool) {
-	for _, name := range append([]string{service.Name}, sortedKeys(p.model.Services)...) {
+	for _, name := range append([]string{service.Name}, p.relations.imageBuilders[withoutLatest(service.Image)]...) {
 		other := p.model.Services[name]
-		image := cmp.Or(other.Image, p.model.Name+"-"+name) // Compose's default
-		isSame := name == service.Name || strings.TrimSuffix(image, ":latest") == strings.TrimSuffix(service.Image, ":latest")
-		if isSame && other.Build != nil && (p.builds(other) || other.PullPolicy != types.PullPolicyAlways && p.formerBuild(other) != "") {
+		if other.Build != nil && (p.builds(other) || other.PullPolicy != types.PullPolicyAlways && p.formerBuild(other) != "") {
 			return other, true
 		}
 	}

@@ -18,7 +18,7 @@
 //
 // The steps and their files:
 //
-//	Load         files.go finds the files, load.go runs Compose's loader, and variables.go finds the confidential variables
+//	Load         files.go finds the files, load.go and dependencies.go run Compose's loader, and variables.go finds the secret variables
 //	Translate    keys.go refuses keys, content.go and volumenames.go choose volumes, and service.go and jobs.go convert each service
 //	Adapt        adapt.go
 //	PlanVolumes  newvolumes.go, folders.go and editedfiles.go
@@ -33,12 +33,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cmd/internal/document"
+	"github.com/troupe-project/troupe/cmd/internal/interrupt"
 	"github.com/troupe-project/troupe/messages/diff"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -100,6 +102,16 @@ type Project struct {
 	folder    string // of the first file
 	// model is the loaded project, in which all paths are absolute. written is the same project with the paths as they are in the files.
 	model, written *types.Project
+	relations      relations
+	// hasOwnNetworks and deployedGroups cache separatesServices and findDeployedGroups.
+	hasOwnNetworks func() bool
+	deployedGroups func() map[string]bool
+	// writers contains the folders to which services write; nil until it is needed.
+	writers []writtenFolder
+	// converted contains the IDs of Apps and Jobs.
+	converted map[string]bool
+	// imageNames caches imageOf, by the name without the tag latest.
+	imageNames map[string]string
 	// unsupported are the keys in the files that have no equivalent.
 	unsupported []loader.UnsupportedAttribute
 	mistakes    []error
@@ -162,7 +174,12 @@ func (a App) place() string { return a.Source.Place(a.Node) }
 
 // Load reads the documents of a project, and the files that they name. Later documents override earlier ones. Load returns a project even
 // after an error, so that the caller can print its notes.
-func Load(ctx context.Context, documents []document.Source, options Options) (p *Project, err error) {
+func Load(ctx context.Context, documents []document.Source, options Options) (*Project, error) {
+	p, err := interrupt.Abandon(func() (*Project, error) { return loadProject(ctx, documents, options) }) // The loader ignores its context.
+	return cmp.Or(p, &Project{}), err
+}
+
+func loadProject(ctx context.Context, documents []document.Source, options Options) (p *Project, err error) {
 	p = &Project{
 		SecretValues: map[string][]byte{}, options: options, documents: documents, moves: map[string][]string{},
 		Contents: map[string]Content{}, kinds: map[string]pathKind{}, Exposed: map[string][]string{},
@@ -179,6 +196,7 @@ func Load(ctx context.Context, documents []document.Source, options Options) (p 
 		return p, errors.Join(append(p.mistakes, err)...)
 	}
 	p.Group = appid.Absolute(cmp.Or(options.Group, ValidName(p.model.Name)))
+	p.relations = p.findRelations()
 	p.findOutsideVariables()
 	return p, nil
 }
@@ -186,6 +204,8 @@ func Load(ctx context.Context, documents []document.Source, options Options) (p 
 // Translate converts the services to apps. It reports all mistakes in the files at once.
 func (p *Project) Translate(existing Existing) error {
 	p.existing, p.withMesosRules = existing, map[string]*composeService{}
+	p.hasOwnNetworks, p.deployedGroups = sync.OnceValue(p.separatesServices), sync.OnceValue(p.findDeployedGroups)
+	p.converted, p.imageNames = map[string]bool{}, map[string]string{}
 	for _, key := range p.unsupported {
 		p.refuseKey(key)
 	}
@@ -262,6 +282,9 @@ func ValidName(name string) string {
 
 // idOf returns the ID of a service's app. The API of Marathon reserves three names.
 func (p *Project) idOf(service string) string {
+	if id, isKnown := p.relations.ids[service]; isKnown {
+		return id
+	}
 	name := ValidName(service)
 	if slices.Contains([]string{"restart", "tasks", "versions"}, name) {
 		name += "-service"

@@ -117,11 +117,14 @@ func (s *composeService) stayWithHostPaths() {
 // noteHostPaths asks for the host of each service that mounts a path of it, because only the user knows which host has the files.
 // hosts is 0 if their number is unknown.
 func (p *Project) noteHostPaths(hosts int) {
-	all := slices.Concat(p.Apps, p.Jobs)
+	all := map[string]App{}
+	for _, one := range slices.Concat(p.Apps, p.Jobs) {
+		all[one.ID] = one
+	}
 	for _, name := range sortedKeys(p.model.Services) {
 		service := p.model.Services[name]
-		at := slices.IndexFunc(all, func(one App) bool { return one.ID == p.idOf(name) })
-		if hosts == 1 || at < 0 || choosesHosts(service) || selectsHosts(all[at].Fields) {
+		app, isConverted := all[p.idOf(name)]
+		if hosts == 1 || !isConverted || choosesHosts(service) || selectsHosts(app.Fields) {
 			continue
 		}
 		var paths []string
@@ -131,15 +134,16 @@ func (p *Project) noteHostPaths(hosts int) {
 				paths = append(paths, mounted)
 			}
 		}
+		if paths == nil {
+			continue
+		}
 		for _, v := range p.existing.Volumes {
-			if v.Current && v.Host != "" && slices.Contains(all[at].namedVolumes(), v.Name) {
+			if v.Current && v.Host != "" && slices.Contains(app.namedVolumes(), v.Name) {
 				host = v.Host
 			}
 		}
-		if paths != nil {
-			p.note(all[at].place(), "service %s gets %s from %s; to choose the host that has the files, add "+
-				"`deploy: {placement: {constraints: [node.hostname == HOST]}}` with a host from `troupe agents`", name, strings.Join(distinct(paths), " and "), host)
-		}
+		p.note(app.place(), "service %s gets %s from %s; to choose the host that has the files, add "+
+			"`deploy: {placement: {constraints: [node.hostname == HOST]}}` with a host from `troupe agents`", name, strings.Join(distinct(paths), " and "), host)
 	}
 }
 

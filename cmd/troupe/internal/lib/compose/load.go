@@ -60,7 +60,7 @@ func (p *Project) load(ctx context.Context) (others []loader.UnsupportedAttribut
 		o.Interpolate.Substitute = p.substitute
 		o.ResourceLoaders = []loader.ResourceLoader{largeFiles{p.folder}}
 	}
-	load := func(option func(*loader.Options)) (project *types.Project, err error) {
+	load := func(isChecked bool, option func(*loader.Options)) (project *types.Project, err error) {
 		defer func() {
 			if reason := recover(); reason != nil { // Parts of the loader run before its validation.
 				err = fmt.Errorf("invalid Compose file: %v", reason)
@@ -68,13 +68,24 @@ func (p *Project) load(ctx context.Context) (others []loader.UnsupportedAttribut
 		}()
 		own := details
 		own.Environment = maps.Clone(details.Environment)
-		return loader.LoadWithContext(ctx, own, common, option)
+		var options *loader.Options // The first step stores the name of the project in them.
+		model, err := loader.LoadModelWithContext(ctx, own, common, option, func(o *loader.Options) { options = o })
+		if err != nil {
+			return nil, err
+		}
+		if options.SkipConsistencyCheck = !isChecked; isChecked {
+			removeDependencies(model)
+		}
+		return loader.ModelToProject(model, options, own)
 	}
-	p.model, err = load(loader.WithSupportedAttributes(acceptedKeys(), func(found []loader.UnsupportedAttribute) { others = found }))
+	p.model, err = load(true, loader.WithSupportedAttributes(acceptedKeys(), func(found []loader.UnsupportedAttribute) { others = found }))
 	if err == nil {
-		p.written, err = load(func(o *loader.Options) {
-			o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels, o.SkipConsistencyCheck = false, true, true, true
+		p.written, err = load(false, func(o *loader.Options) {
+			o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels, o.SkipValidation = false, true, true, true
 		})
+	}
+	if err == nil {
+		err = p.restoreDependencies()
 	}
 	if err != nil {
 		return nil, p.located(err)
@@ -84,13 +95,14 @@ func (p *Project) load(ctx context.Context) (others []loader.UnsupportedAttribut
 
 // configFiles returns the input of the loader. Unknown keys are reported here, because the loader stops at the first one.
 func (p *Project) configFiles() (files []types.ConfigFile, err error) {
+	ofServices := keysBelow("services.*.")
 	for _, doc := range p.documents {
 		if err := checkDuplicates(doc, doc.Node); err != nil {
 			return nil, err
 		}
-		p.removeUnknown(doc, doc.Node, "", "")
+		p.removeUnknown(doc, doc.Node, keysBelow(""), "")
 		for name, service := range document.Pairs(document.Member(doc.Node, "services")) {
-			p.removeUnknown(doc, document.Resolved(service), "services.*.", "service "+name.Value+": ")
+			p.removeUnknown(doc, document.Resolved(service), ofServices, "service "+name.Value+": ")
 		}
 		spellNulls(doc.Node)
 		content, err := yaml.Marshal(doc.Node)
@@ -148,8 +160,7 @@ func (largeFiles) Load(_ context.Context, path string) (string, error) {
 
 func (largeFiles) Dir(path string) string { return filepath.Dir(path) }
 
-func (p *Project) removeUnknown(from document.Source, node *yaml.Node, path, prefix string) {
-	known := keysBelow(path)
+func (p *Project) removeUnknown(from document.Source, node *yaml.Node, known []string, prefix string) {
 	for i := 0; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
 		if name := node.Content[i]; !slices.Contains(known, name.Value) && !strings.HasPrefix(name.Value, "x-") {
 			p.refuse(from.Place(name), "%sunknown field %s%s", prefix, name.Value, text.DidYouMean(name.Value, known))
@@ -344,8 +355,9 @@ func (p *Project) locate(key string) (from document.Source, found *yaml.Node) {
 // line of the last name that exists, and the rest of the path.
 func descend(node *yaml.Node, path string) (*yaml.Node, string) {
 	below := func(name string, line, value *yaml.Node) (*yaml.Node, string, bool) {
-		rest, matches := strings.CutPrefix(path, name+".")
-		if !matches {
+		rest, hasName := strings.CutPrefix(path, name)
+		rest, hasDot := strings.CutPrefix(rest, ".")
+		if !hasName || !hasDot {
 			return nil, "", false
 		}
 		if deeper, left := descend(document.Resolved(value), rest); left != rest {

@@ -39,16 +39,6 @@ func (p *Project) ownerOf(service types.ServiceConfig) (owner types.ServiceConfi
 	return owner, false
 }
 
-// isOwner reports whether another service uses the network of a service.
-func (p *Project) isOwner(name string) bool {
-	for _, other := range p.model.Services {
-		if owner, found := p.ownerOf(other); found && owner.Name == name {
-			return true
-		}
-	}
-	return false
-}
-
 // shareNetwork returns the network for the mode service:NAME or container:NAME.
 func (s *composeService) shareNetwork() object {
 	owner, found := s.ownerOf(s.ServiceConfig)
@@ -83,7 +73,7 @@ func (p *Project) isSingle(service types.ServiceConfig) bool {
 // stayWithNeighbors keeps a service on the host of those that it shares a network or a subnet with.
 func (s *composeService) stayWithNeighbors() {
 	name, _ := field(s.network, "name").(string)
-	hasOwn := len(s.addresses[s.Name]) > 0 || s.isOwner(s.Name) && name == routing.Name && s.isSingle(s.ServiceConfig)
+	hasOwn := len(s.addresses[s.Name]) > 0 || s.relations.isOwner[s.Name] && name == routing.Name && s.isSingle(s.ServiceConfig)
 	if hasOwn || strings.HasPrefix(name, routing.SharedPrefix) {
 		s.exclusive = true // Two instances would have the same address.
 		s.mountNamed(types.ServiceVolumeConfig{Target: hostVolume, ReadOnly: true}, hostVolume, "", false)

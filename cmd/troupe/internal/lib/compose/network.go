@@ -106,13 +106,7 @@ func (p *Project) namesOf(service types.ServiceConfig, network string) []string 
 	if own := service.Networks[network]; own != nil {
 		names = append(names, own.Aliases...)
 	}
-	for _, other := range p.model.Services {
-		for _, link := range other.Links {
-			if target, alias, _ := strings.Cut(link, ":"); target == service.Name {
-				names = append(names, alias)
-			}
-		}
-	}
+	names = append(names, p.relations.linkNames[service.Name]...)
 	slices.Sort(names)
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
@@ -190,12 +184,21 @@ func (p *Project) DescribeSharedNames(id string) string {
 // checkOtherProjects warns of names that a service shares with an app of another project in a network with further projects. The clients
 // in each of the two projects reach their own service.
 func (p *Project) checkOtherProjects() {
-	for _, one := range p.Apps {
-		for _, id := range sortedKeys(p.existing.Apps) {
-			other, project := p.existing.Apps[id], appid.Parent(id)
-			if project == p.Group || sharedNames(one.Fields, other) == "" {
-				continue
+	owners := map[string][]string{} // by name
+	for id, other := range p.existing.Apps {
+		if appid.Parent(id) != p.Group {
+			for _, name := range networkNames(other) {
+				owners[name] = append(owners[name], id)
 			}
+		}
+	}
+	for _, one := range p.Apps {
+		var rivals []string
+		for _, name := range networkNames(one.Fields) {
+			rivals = append(rivals, owners[name]...)
+		}
+		for _, id := range distinct(rivals) {
+			other, project := p.existing.Apps[id], appid.Parent(id)
 			for _, group := range networkGroups(one.Fields, p.Group) {
 				if slices.Contains(networkGroups(other, project), group) && len(without(p.projectsIn(group), []string{project})) > 0 {
 					p.warnOnce(fmt.Sprintf("%s and %s share the name %s in the network %s, where other projects reach only one of them; let these use an alias",
@@ -215,12 +218,13 @@ func networkLabel(app object, name string) (values []string) {
 	return values
 }
 
+func networkNames(app object) []string {
+	return append(networkLabel(app, "aliases"), path.Base(fmt.Sprint(app["id"])))
+}
+
 // sharedNames lists the names that two apps have in common; empty if there are none.
 func sharedNames(one, other object) string {
-	names := func(app object) []string {
-		return append(networkLabel(app, "aliases"), path.Base(fmt.Sprint(app["id"])))
-	}
-	shared := slices.DeleteFunc(names(one), func(name string) bool { return !slices.Contains(names(other), name) })
+	shared := slices.DeleteFunc(networkNames(one), func(name string) bool { return !slices.Contains(networkNames(other), name) })
 	return text.Printable(strings.Join(distinct(shared), " and "))
 }
 
@@ -250,9 +254,9 @@ func (p *Project) isOutside(key string) bool {
 	return bool(p.model.Networks[key].External) || p.givenName(key) != "" && p.isDeployedIn("/"+p.givenName(key))
 }
 
-// hasOwnNetworks reports whether the project separates its services. The default network must then be a subgroup too,
+// separatesServices reports whether the project has networks of its own. The default network must then be a subgroup too,
 // because clients reach the groups above their own. It stays one, so that the removal of a network restarts no other services.
-func (p *Project) hasOwnNetworks() bool {
+func (p *Project) separatesServices() bool {
 	for _, service := range p.model.Services {
 		if groups := networkGroups(p.existing.Apps[p.idOf(service.Name)], p.Group); slices.Contains(groups, appid.Under(p.Group, "default")) && !slices.Contains(groups, p.Group) {
 			return true

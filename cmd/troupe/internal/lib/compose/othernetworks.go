@@ -232,7 +232,17 @@ func (p *Project) servicesIn(groups ...string) []string {
 
 // isDeployedIn reports whether the cluster has a service of the project in a network group.
 func (p *Project) isDeployedIn(group string) bool {
-	return slices.ContainsFunc(sortedKeys(p.model.AllServices()), func(name string) bool { return slices.Contains(networkGroups(p.stored(name), p.Group), group) })
+	return p.deployedGroups()[group]
+}
+
+func (p *Project) findDeployedGroups() map[string]bool {
+	groups := map[string]bool{}
+	for name := range p.model.AllServices() {
+		for _, group := range networkGroups(p.stored(name), p.Group) {
+			groups[group] = true
+		}
+	}
+	return groups
 }
 
 // isInUse reports whether any app, or a job of the project, is in a network group.

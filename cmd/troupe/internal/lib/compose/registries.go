@@ -71,8 +71,12 @@ func (p *Project) BuildableImages(existing Existing) (images []string) {
 			pulled = append(pulled, imageIn(p.stored(name)))
 		}
 	}
+	repositories := map[string]bool{}
+	for _, image := range distinct(pulled) {
+		repositories[repositoryOf(image)] = true
+	}
 	for _, service := range p.model.Services {
-		isPulled := slices.ContainsFunc(pulled, func(image string) bool { return repositoryOf(image) == repositoryOf(service.Image) })
+		isPulled := repositories[repositoryOf(service.Image)]
 		hasLogin := p.loginFor(service.Image, existing.Confined) != "" || field(service.Extensions["x-troupe"], "container", "docker", "pullConfig") != nil
 		if _, isBuilt := p.builderOf(service); service.Build != nil && !isBuilt && !isPulled && !hasLogin && !strings.Contains(service.Image, "@") {
 			images = append(images, service.Image)

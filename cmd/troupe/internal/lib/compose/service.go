@@ -50,14 +50,14 @@ func (p *Project) convert(config types.ServiceConfig) {
 	case ValidName(s.Name) == "":
 		s.invalid("", "expected a name with letters or digits")
 		return
-	case slices.ContainsFunc(slices.Concat(p.Apps, p.Jobs), func(other App) bool { return other.ID == id }):
+	case p.converted[id]:
 		s.invalid("", "another service also becomes the app %s; rename one", id)
 		return
 	case !hasImage(config):
 		s.without("", "expected image or build")
 		return
 	}
-	if s.Deploy != nil {
+	if p.converted[id] = true; s.Deploy != nil {
 		s.deploy = *s.Deploy
 	}
 	s.container = object{"docker": s.docker}
@@ -91,20 +91,19 @@ func (s *composeService) result(fields object) App {
 // imageOf returns the image of a service. Marathon compares images by name, so all services get the same one of app and app:latest.
 // A name that the cluster already has is preferred, because the other one would replace instances.
 func (p *Project) imageOf(service types.ServiceConfig) string {
-	image := service.Image
 	if p.hasFormerRules(service.Name) {
-		return image
+		return service.Image
 	}
-	for _, name := range slices.Backward(sortedKeys(p.model.Services)) {
-		other := p.model.Services[name].Image
-		if strings.TrimSuffix(other, ":latest") != strings.TrimSuffix(service.Image, ":latest") {
-			continue
-		}
-		if image = other; field(p.existing.Apps[p.idOf(name)], "container", "docker", "image") == other {
-			break
+	key := withoutLatest(service.Image)
+	if _, isKnown := p.imageNames[key]; !isKnown {
+		for _, name := range slices.Backward(p.relations.imageUsers[key]) {
+			image := p.model.Services[name].Image
+			if p.imageNames[key] = image; field(p.existing.Apps[p.idOf(name)], "container", "docker", "image") == image {
+				break
+			}
 		}
 	}
-	return image
+	return p.imageNames[key]
 }
 
 // hasFormerRules reports whether a service keeps the rules of 0.1.0. Only the file changes this, since it restarts the service.
@@ -356,7 +355,7 @@ func isCompletion(d types.ServiceDependency) bool {
 }
 
 func (p *Project) hasDependent(name string, matches func(types.ServiceDependency) bool) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(p.model.Services)), func(other types.ServiceConfig) bool { return matches(other.DependsOn[name]) })
+	return slices.ContainsFunc(p.relations.dependents[name], matches)
 }
 
 // defaultRetries limits the attempts of a release step with the policy on-failure. They take more than a minute.

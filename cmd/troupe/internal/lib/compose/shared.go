@@ -5,29 +5,38 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
 // This file finds the mounts that show the same files of the project under different paths, so that they get the same volume.
 
-// mountedFolders returns the folders of the project that services mount, also missing ones, if a function accepts the mount. The
-// project's own folder doesn't count, because it contains all configuration files.
-func (p *Project) mountedFolders(accept func(service string, at types.ServiceVolumeConfig) bool) (folders []string) {
-	for name, service := range p.model.Services {
-		for i, at := range service.Volumes {
-			if _, hasProject := below(at.Source, p.folder); p.isOfProject(service, i) && !hasProject && accept(name, at) && (isFolder(at.Source) || !exists(at.Source)) {
-				folders = append(folders, at.Source)
+// writtenFolder is a folder of the project that a service mounts writable. It can be missing.
+type writtenFolder struct{ service, path string }
+
+// writtenByOthers returns the folders to which other services write, outer ones first. The project's own folder doesn't count, because it
+// contains all configuration files.
+func (p *Project) writtenByOthers(reader string) (folders []string) {
+	if p.writers == nil {
+		p.writers = []writtenFolder{}
+		for name, service := range p.model.Services {
+			for i, at := range service.Volumes {
+				_, hasProject := below(at.Source, p.folder)
+				isWritten := !at.ReadOnly && !hasProject && p.isOfProject(service, i)
+				if isWritten && (isFolder(at.Source) || !exists(at.Source)) {
+					p.writers = append(p.writers, writtenFolder{name, at.Source})
+				}
 			}
 		}
+		slices.SortFunc(p.writers, func(a, b writtenFolder) int { return strings.Compare(a.path, b.path) })
 	}
-	slices.Sort(folders)
+	for _, one := range p.writers {
+		if one.service != reader {
+			folders = append(folders, one.path)
+		}
+	}
 	return slices.Compact(folders)
-}
-
-// writtenByOthers returns the folders to which other services write, outer ones first.
-func (p *Project) writtenByOthers(reader string) []string {
-	return p.mountedFolders(func(service string, at types.ServiceVolumeConfig) bool { return service != reader && !at.ReadOnly })
 }
 
 // writtenAround returns the outermost folder around a file to which another service writes; empty if there is none.
@@ -93,29 +102,34 @@ func withoutLinks(name string) string {
 
 // unifyLinks gives the mounts that reach a written folder through links the same path. A path keeps a volume that it already has.
 func (p *Project) unifyLinks() {
-	folders := p.mountedFolders(func(_ string, at types.ServiceVolumeConfig) bool { return !at.ReadOnly })
+	folders, resolved := p.writtenByOthers(""), map[string]string{}
+	defer func() { p.writers = nil }() // Their paths can change.
+	for _, folder := range folders {
+		resolved[folder] = withoutLinks(folder)
+	}
 	rank := func(folder string) int { // Outer folders come first, and of equal ones, that with a volume.
 		if p.existingVolume(folder) != "" {
-			return 2 * len(withoutLinks(folder))
+			return 2 * len(resolved[folder])
 		}
-		return 2*len(withoutLinks(folder)) + 1
+		return 2*len(resolved[folder]) + 1
 	}
 	slices.SortStableFunc(folders, func(a, b string) int { return rank(a) - rank(b) })
 	for _, name := range sortedKeys(p.model.Services) {
 		for i := range p.model.Services[name].Volumes {
 			if service := p.model.Services[name]; p.isOfProject(service, i) {
-				p.unifyMount(service, i, folders)
+				p.unifyMount(service, i, folders, resolved)
 			}
 		}
 	}
 }
 
-// unifyMount changes the source of a service's nth mount to its path in the first of the folders that contains it.
-func (p *Project) unifyMount(service types.ServiceConfig, n int, folders []string) {
+// unifyMount changes the source of a service's nth mount to its path in the first of the folders that contains it. resolved has their
+// paths without links.
+func (p *Project) unifyMount(service types.ServiceConfig, n int, folders []string, resolved map[string]string) {
 	at := &service.Volumes[n]
-	source := at.Source
+	source, actual := at.Source, withoutLinks(at.Source)
 	for _, folder := range folders {
-		rest, isInside := below(withoutLinks(folder), withoutLinks(source))
+		rest, isInside := below(resolved[folder], actual)
 		if !isInside {
 			continue
 		}

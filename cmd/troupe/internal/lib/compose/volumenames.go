@@ -301,7 +301,7 @@ func (p *Project) outermostVolume(folder string) (outermost string) {
 	}
 	for _, service := range p.model.Services {
 		for i, other := range service.Volumes {
-			if p.isOfProject(service, i) && isFartherOut(other.Source) && (!other.ReadOnly || p.needsVolume(other.Source)) {
+			if isFartherOut(other.Source) && p.isOfProject(service, i) && (!other.ReadOnly || p.needsVolume(other.Source)) {
 				outermost = other.Source
 			}
 		}
