@@ -72,12 +72,14 @@ func parseLogQuery(w http.ResponseWriter, r *http.Request) (tasklogs.Query, bool
 
 // storedTasks returns the selected tasks whose output a reader may view, sorted by their start.
 func (a *Agent) storedTasks(who rights.Set, query tasklogs.Query) (selected []tasklogs.Task) {
-	running := map[string]bool{}
+	running, isActive := map[string]bool{}, map[string]bool{} // by sandbox, and by executor
 	active, _ := a.view.Executors(nil)
 	for _, executor := range active {
 		running[path.Clean(executor.Directory)] = true
+		isActive[executor.Executor.GetExecutorId().GetValue()] = true
 	}
-	for run := range a.view.StoredRuns(query.MaySelect) {
+	maySelect := func(executor string) bool { return query.MaySelect(executor) && (!query.Running || isActive[executor]) }
+	for run := range a.view.StoredRuns(maySelect) {
 		if run.Owner == nil && !who.SeesAll(rights.AccessSandbox) || run.Owner != nil && !who.MayFor(rights.AccessSandbox, *run.Owner) {
 			continue
 		}

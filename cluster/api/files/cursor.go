@@ -97,16 +97,23 @@ func (t *Tree) generations(virtual string, wanted func(generation) bool) (found 
 // partLimit is the maximum size of a part. It is larger than ReadLimit, so that readers keep up with fast tasks.
 const partLimit = 1 << 20
 
-// readOn reads output from a cursor, and returns the cursor after it. At the end of the output, data is empty. lost means
-// that the file of the cursor has been removed, so that output is missing.
-func (t *Tree) readOn(virtual string, from cursor, length int64) (data []byte, next cursor, lost bool, err error) {
+// part is a piece of an output, with the cursor after it.
+type part struct {
+	data []byte
+	next cursor
+	// lost means that the file of the given cursor has been removed, so that output is missing. isLast means that nothing follows yet.
+	lost, isLast bool
+}
+
+// readOn reads output from a cursor. At the end of the output, the data is empty.
+func (t *Tree) readOn(virtual string, from cursor, length int64) (part, error) {
 	found, err := t.generations(virtual, func(g generation) bool { return g.identity == from.file })
 	defer closeAll(found)
 	if err != nil {
-		return nil, from, false, err
+		return part{}, err
 	}
 	at := len(found) - 1
-	lost = found[at].identity != from.file
+	lost := found[at].identity != from.file
 	if lost || from.offset > found[at].size { // The file was removed or truncated.
 		from = cursor{found[at].identity, 0}
 	}
@@ -117,13 +124,13 @@ func (t *Tree) readOn(virtual string, from cursor, length int64) (data []byte, n
 	if length < 0 || length > partLimit {
 		length = partLimit
 	}
-	data = make([]byte, min(length, found[at].size-from.offset))
+	data := make([]byte, min(length, found[at].size-from.offset))
 	n, err := found[at].ReadAt(data, from.offset)
 	if err != nil && err != io.EOF {
-		return nil, from, lost, fmt.Errorf("read %s: %w", virtual, err)
+		return part{}, fmt.Errorf("read %s: %w", virtual, err)
 	}
 	from.offset += int64(n)
-	return data[:n], from, lost, nil
+	return part{data[:n], from, lost, at == 0 && from.offset == found[at].size}, nil
 }
 
 // last returns the cursor before the last lines of an output. If lines is negative, it is the beginning.
@@ -171,6 +178,7 @@ func closeAll(found []generation) {
 // response. If it is empty, the output begins with the last lines, or with the offset in the current file. The parameter
 // since, in seconds since 1970, omits what was written earlier. With the parameter times, the response says when the lines
 // were written, if this is known. If all output is requested and its beginning was removed, the response has truncated.
+// With end, another request would return nothing yet.
 func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string, offset, length int64) {
 	query, tree := web.Query(r), t.To(access.Rights(r))
 	lines, refusal := number(r, "lines")
@@ -208,15 +216,15 @@ func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string
 			from, err = tree.later(virtual, from, after)
 		}
 	}
-	var data []byte
-	var lost bool
+	var read part
 	if err == nil {
-		data, from, lost, err = tree.readOn(virtual, from, length)
+		read, err = tree.readOn(virtual, from, length)
 	}
 	if err != nil {
 		refusalOf(err).Send(w)
 		return
 	}
+	data, from := read.data, read.next
 	var times []lineTime
 	if query.Has("times") && len(data) > 0 {
 		times = tree.timesOf(virtual, data, from)
@@ -232,8 +240,11 @@ func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string
 	if len(times) > 0 {
 		dst = appendTimes(dst, times)
 	}
-	if lost {
+	if read.lost {
 		dst = append(dst, `,"lost":true`...)
+	}
+	if read.isLast && from == read.next {
+		dst = append(dst, `,"end":true`...)
 	}
 	if truncated {
 		dst = append(dst, `,"truncated":true`...)

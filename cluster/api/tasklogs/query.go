@@ -29,8 +29,8 @@ type Query struct {
 	Task string
 	// Framework is an ID; empty: all.
 	Framework string
-	// Finished omits running tasks.
-	Finished bool
+	// Finished omits running tasks, and Running the others.
+	Finished, Running bool
 	// Since and Until are in seconds since 1970, and inclusive; 0: no limit.
 	Since, Until int64
 	// Grep is a regular expression for lines; empty: all.
@@ -52,6 +52,10 @@ func (q *Query) numbers() map[string]*int64 {
 	return map[string]*int64{"since": &q.Since, "until": &q.Until, "lines": &q.Lines, "last": &q.Last}
 }
 
+func (q *Query) switches() map[string]*bool {
+	return map[string]*bool{"finished": &q.Finished, "running": &q.Running, "indented": &q.Indented}
+}
+
 // ParseQuery reads and checks the parameters of a request.
 func ParseQuery(values url.Values) (q Query, err error) {
 	for name, field := range q.texts() {
@@ -64,7 +68,9 @@ func ParseQuery(values url.Values) (q Query, err error) {
 			}
 		}
 	}
-	q.Finished, q.Indented = values.Get("finished") == "true", values.Get("indented") == "true"
+	for name, field := range q.switches() {
+		*field = values.Get(name) == "true"
+	}
 	return q, q.Check()
 }
 
@@ -94,11 +100,10 @@ func (q Query) values() url.Values {
 			values.Set(name, strconv.FormatInt(*field, 10))
 		}
 	}
-	if q.Finished {
-		values.Set("finished", "true")
-	}
-	if q.Indented {
-		values.Set("indented", "true")
+	for name, field := range q.switches() {
+		if *field {
+			values.Set(name, "true")
+		}
 	}
 	return values
 }
@@ -153,7 +158,7 @@ func (q Query) selectsApp(app string) bool {
 // Selects reports whether the query is about a task, regardless of the time.
 func (q Query) Selects(t Task) bool {
 	switch {
-	case q.Framework != "" && t.Framework != q.Framework, q.Finished && t.Running:
+	case q.Framework != "" && t.Framework != q.Framework, q.Finished && t.Running, q.Running && !t.Running:
 		return false
 	case q.Task != "":
 		return t.HasName(q.Task) || strings.HasPrefix(t.ID, q.Task) || strings.HasPrefix(strings.Replace(t.ID, ".instance-", ".", 1), q.Task)

@@ -101,6 +101,7 @@ func (f AccessFlags) Access() (Access, error) {
 
 // route makes a transport connect through SSH, or to public addresses, or else through the proxy in the environment.
 func (f AccessFlags) route(direct *http.Transport) error {
+	direct.MaxIdleConnsPerHost, direct.MaxIdleConns = 2*Parallel, 0 // A step can read two streams.
 	if destinations := SplitList(*f.ssh); len(destinations) > 0 {
 		through, err := tunnel.To(destinations)
 		if err != nil {

@@ -35,7 +35,9 @@ type Cluster struct {
 
 	mu     sync.Mutex
 	places map[string]place // by the names of services
-	used   sync.Map         // names of services that have answered
+	// searches contains a *sync.Mutex for each name, so that the search for one service doesn't delay that for another.
+	searches sync.Map
+	used     sync.Map // names of services that have answered
 }
 
 // place is where a service was found.
@@ -129,6 +131,9 @@ func (c *Cluster) located(name string) string {
 
 // find returns the place of a service in the context or, otherwise, in the cluster.
 func (c *Cluster) find(ctx context.Context, name string) (place, error) {
+	searching, _ := c.searches.LoadOrStore(name, &sync.Mutex{})
+	searching.(*sync.Mutex).Lock()
+	defer searching.(*sync.Mutex).Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at, known := c.places[name]; known {
@@ -215,6 +220,7 @@ func (c *Cluster) withGivenCredential(ctx context.Context, leader Endpoint) Endp
 	return given
 }
 
+// search is called with c.mu held, and releases it while it queries the leader.
 func (c *Cluster) search(ctx context.Context, name string) (place, error) {
 	if c.leader == nil {
 		if _, err := c.master.Find(); err != nil {
@@ -234,6 +240,8 @@ func (c *Cluster) search(ctx context.Context, name string) (place, error) {
 			return place{}, err
 		}
 	}
+	c.mu.Unlock()
+	defer c.mu.Lock()
 	for began := time.Now(); ; {
 		at, err := leader.service(ctx, name)
 		if !IsNotFound(err) {

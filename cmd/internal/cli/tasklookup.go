@@ -159,19 +159,21 @@ func (t TaskState) isUnhealthy() bool {
 type SeveralTasks struct {
 	given string
 	tasks []TaskState
-	hosts *Directory
+	// hosts waits for the names of the hosts, which only the message needs.
+	hosts func() (*Directory, error)
 	// SameName means that the user specified the name of an app, and not the beginning of an ID.
 	SameName bool
 }
 
 func (s *SeveralTasks) Error() string {
 	text := fmt.Sprintf("%d tasks match %s; use one of these ids:", len(s.tasks), Printable(s.given))
+	hosts, _ := s.hosts() // Without names, it has the IDs of the agents.
 	for _, t := range s.tasks {
 		text += "\n  "
 		if t.ID == s.given { // The ID alone would be ambiguous again.
 			text += Printable(t.FrameworkID) + " "
 		}
-		text += fmt.Sprintf("%s on %s", Printable(t.ID), Printable(s.hosts.Host(t.AgentID)))
+		text += fmt.Sprintf("%s on %s", Printable(t.ID), Printable(hosts.Host(t.AgentID)))
 		if since := t.runningSince(); !since.IsZero() {
 			text += ", running for " + time.Since(since).Round(time.Second).String()
 		}
@@ -314,10 +316,7 @@ func (e Endpoint) tasksNamed(ctx context.Context, framework, given string) ([]Ta
 	if err != nil || len(found) < 2 {
 		return found, err
 	}
-	hosts, err := e.Directory(ctx)
-	if err != nil {
-		return nil, err
-	}
+	hosts := Ahead(func() (*Directory, error) { return e.Directory(ctx) })
 	return nil, &SeveralTasks{given: given, tasks: found, hosts: hosts, SameName: named != nil}
 }
 

@@ -57,42 +57,32 @@ func To(destinations []string) (*Tunnel, error) {
 	return t, err
 }
 
-// Dial opens a TCP connection from the host. Its errors are those of net.Dialer.
+// Dial opens a TCP connection from the host. It doesn't wait for the result, which saves a round trip: if the host can't connect, the first
+// Read returns the error. Errors are those of net.Dialer.
 func (t *Tunnel) Dial(ctx context.Context, _, address string) (net.Conn, error) {
-	connection, err := t.dial(ctx, address)
-	if err != nil {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: remoteAddress(address), Err: err}
+	failed := func(err error) error {
+		return &net.OpError{Op: "dial", Net: "tcp", Addr: remoteAddress(address), Err: err}
 	}
-	return connection, nil
-}
-
-func (t *Tunnel) dial(ctx context.Context, address string) (net.Conn, error) {
 	session, err := t.session(ctx)
 	if err != nil {
-		return nil, err
+		return nil, failed(err)
 	}
 	stream, err := session.OpenStream()
 	if err != nil {
-		return nil, fmt.Errorf("SSH connection: %w", err)
+		return nil, failed(fmt.Errorf("SSH connection: %w", err))
 	}
-	opened := connection{stream, remoteAddress(address)}
-	defer context.AfterFunc(ctx, func() { opened.Close() })()
 	fmt.Fprintln(stream, address) // If this fails, readLine fails too.
-	response, err := readLine(stream)
-	switch {
-	case ctx.Err() != nil:
-		err = ctx.Err()
-	case err != nil:
-		err = fmt.Errorf("SSH connection: %w", err)
-	case response == connected:
-		return opened, nil
-	case response == refused:
-		err = syscall.ECONNREFUSED
-	default:
-		err = errors.New(response)
-	}
-	opened.Close()
-	return nil, err
+	return connection{stream, remoteAddress(address), sync.OnceValue(func() error {
+		switch response, err := readLine(stream); {
+		case err != nil: // The host may have connected, and sent the data.
+			return fmt.Errorf("SSH connection: %w", err)
+		case response == refused:
+			return failed(syscall.ECONNREFUSED)
+		case response != connected:
+			return failed(errors.New(response))
+		}
+		return nil
+	})}, nil
 }
 
 // session returns the connection to a host, and logs in again if the last connection has ended. If ctx ends first, the login continues in
@@ -200,6 +190,15 @@ func explain(exit error, messages string) error {
 type connection struct {
 	*yamux.Stream
 	remote remoteAddress
+	// established waits for the relay's response.
+	established func() error
+}
+
+func (c connection) Read(p []byte) (int, error) {
+	if err := c.established(); err != nil {
+		return 0, err
+	}
+	return c.Stream.Read(p)
 }
 
 func (c connection) RemoteAddr() net.Addr { return c.remote }

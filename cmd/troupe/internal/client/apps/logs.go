@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -49,7 +50,7 @@ type instanceLogs struct {
 
 // logSource is a task with readable output.
 type logSource struct {
-	app, task string
+	app, task, agent string
 	// label is a prefix to distinguish it from the others; empty: there is only one.
 	label string
 	// failure is the message with which it has ended.
@@ -66,11 +67,11 @@ func (l instanceLogs) find(ctx context.Context) (apps []marathonapi.App, sources
 		first := len(sources)
 		for _, task := range app.Tasks {
 			if task.GetState() == "TASK_RUNNING" || task.GetState() == "TASK_KILLING" {
-				sources = append(sources, logSource{app: app.GetId(), task: task.GetId(), label: l.labelOf(app, task.GetId())})
+				sources = append(sources, logSource{app.GetId(), task.GetId(), task.GetSlaveId(), l.labelOf(app, task.GetId()), ""})
 			}
 		}
 		if last := app.LastFailure; len(sources)-first < int(app.GetInstances()) && last.GetTaskId() != "" {
-			sources = append(sources, logSource{app.GetId(), last.GetTaskId(), l.labelOf(app, last.GetTaskId()), last.GetMessage()})
+			sources = append(sources, logSource{app.GetId(), last.GetTaskId(), "", l.labelOf(app, last.GetTaskId()), last.GetMessage()})
 		}
 	}
 	return apps, sources, nil
@@ -87,15 +88,16 @@ func (l instanceLogs) labelOf(app marathonapi.App, task string) string {
 }
 
 func (l instanceLogs) print(ctx context.Context) error {
+	index := sandbox.NewIndex(ctx, l.leader)
 	found, sources, err := l.find(ctx)
 	if cli.IsNotFound(err) {
 		return fmt.Errorf("%w; for the output of deleted apps, add --since=1d", err)
 	} else if err != nil {
 		return err
 	}
-	var unread error // An instance that can't be read must not prevent the output of the others.
-	var absent error // the hosts that may have the output of an app that waits
 	printed := len(sources) > 0
+	unread := l.printSources(ctx, index, sources) // An instance that can't be read must not prevent the output of the others.
+	var absent error                              // the hosts that may have the output of an app that waits
 	for _, app := range found {
 		if len(app.Tasks) == 0 && (app.GetInstances() == 0 || app.LastFailure.GetTaskId() == "") {
 			exist, err := l.options.PrintLast(ctx, l.leader, app.GetId(), l.isGroup, l.logs.Print)
@@ -104,16 +106,6 @@ func (l instanceLogs) print(ctx context.Context) error {
 			} else {
 				absent = err
 			}
-		}
-		for _, source := range sources {
-			if source.app != app.GetId() {
-				continue
-			}
-			err := l.logs.Print(ctx, l.leader, "", source.task, source.label)
-			if cli.IsNotFound(err) && source.failure != "" { // It never started.
-				err = cli.NotFound(fmt.Errorf("%s has no output: %s", cli.Printable(source.task), cli.Printable(text.FirstLine(source.failure))))
-			}
-			unread = errors.Join(unread, err)
 		}
 	}
 	if printed || unread != nil {
@@ -130,6 +122,28 @@ func (l instanceLogs) print(ctx context.Context) error {
 		err = errors.Join(err, fmt.Errorf("no connected host has output of %s (%s); see `troupe why %[1]s`", app.GetId(), app.StatusAndCount()))
 	}
 	return cli.NotFound(errors.Join(err, absent))
+}
+
+func (l instanceLogs) printSources(ctx context.Context, index *sandbox.Index, sources []logSource) error {
+	agents := map[string]bool{}
+	for _, source := range sources {
+		if source.agent != "" {
+			agents[source.agent] = true
+		}
+	}
+	query := tasklogs.Query{App: l.id, Running: true}
+	if l.isGroup {
+		query.App, query.Group = "", l.id
+	}
+	index.Load(ctx, query, agents)
+	return l.logs.InOrder(ctx, index, len(sources), func(i int, logs *taskoutput.Logs) error {
+		source := sources[i]
+		err := logs.Print(ctx, l.leader, "", source.task, source.label)
+		if cli.IsNotFound(err) && source.failure != "" { // It never started.
+			err = cli.NotFound(fmt.Errorf("%s has no output: %s", cli.Printable(source.task), cli.Printable(text.FirstLine(source.failure))))
+		}
+		return err
+	})
 }
 
 // lookForInstances is the interval at which a followed app is checked for new instances.

@@ -16,6 +16,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
@@ -83,8 +86,13 @@ func (f Fetching) Folder(ctx context.Context, from, name string, mode fs.FileMod
 		return err
 	}
 	defer root.Close()
-	return f.inside(ctx, from, root, ".", nil)
+	copying, ctx := errgroup.WithContext(ctx)
+	copying.Go(func() error { return f.inside(ctx, copying, from, root, ".", nil) })
+	return copying.Wait()
 }
+
+// downloads limits the files of folders that this process copies at the same time.
+var downloads = semaphore.NewWeighted(cli.Parallel)
 
 // makeFolder creates a directory that its owner can fill.
 func makeFolder(make func(string, fs.FileMode) error, name string, mode fs.FileMode) error {
@@ -96,7 +104,8 @@ func makeFolder(make func(string, fs.FileMode) error, name string, mode fs.FileM
 
 // inside copies the contents of a directory. above contains the listings of its parent directories, to detect loops:
 // agents follow symbolic links.
-func (f Fetching) inside(ctx context.Context, from string, root *os.Root, to string, above [][]*mesos.FileInfo) error {
+func (f Fetching) inside(ctx context.Context, copying *errgroup.Group, from string, root *os.Root, to string,
+	above [][]*mesos.FileInfo) error {
 	files, err := ListFolder(ctx, f.Agent, from)
 	if err != nil {
 		return err
@@ -111,15 +120,19 @@ func (f Fetching) inside(ctx context.Context, from string, root *os.Root, to str
 	for _, file := range files {
 		name := filepath.Join(to, path.Base(file.GetPath()))
 		if !ModeOf(file).IsDir() {
-			if err := f.file(ctx, file, files, root, name); err != nil {
+			if err := downloads.Acquire(ctx, 1); err != nil {
 				return err
 			}
+			copying.Go(func() error {
+				defer downloads.Release(1)
+				return f.file(ctx, file, files, root, name)
+			})
 			continue
 		}
 		if err := makeFolder(root.Mkdir, name, ModeOf(file)); err != nil {
 			return err
 		}
-		if err := f.inside(ctx, file.GetPath(), root, name, above); err != nil {
+		if err := f.inside(ctx, copying, file.GetPath(), root, name, above); err != nil {
 			return err
 		}
 	}

@@ -34,14 +34,14 @@ type Output struct {
 // CopyTo writes everything that was added since the last call.
 func (o *Output) CopyTo(ctx context.Context, out io.Writer) error {
 	for o.offset == nil {
-		data, err := o.next(ctx)
+		data, isLast, err := o.next(ctx)
 		if err != nil {
 			return err
 		}
 		if _, err := out.Write(data); err != nil {
 			return err
 		}
-		if len(data) == 0 && o.cursor != "" {
+		if isLast {
 			return nil
 		}
 	}
@@ -51,7 +51,7 @@ func (o *Output) CopyTo(ctx context.Context, out io.Writer) error {
 }
 
 // next reads the next part. It sets offset if the agent returns no cursor.
-func (o *Output) next(ctx context.Context) ([]byte, error) {
+func (o *Output) next(ctx context.Context) (_ []byte, isLast bool, _ error) {
 	query := url.Values{"path": {o.File}, "cursor": {o.cursor}, "encoding": {"base64"}}
 	if o.Start != nil {
 		query.Set("offset", strconv.FormatInt(*o.Start, 10))
@@ -62,15 +62,15 @@ func (o *Output) next(ctx context.Context) ([]byte, error) {
 		query.Set("since", strconv.FormatInt(o.Since.Unix(), 10))
 	}
 	var part struct {
-		Data, Cursor    string
-		Lost, Truncated bool
-		Since           int64
+		Data, Cursor         string
+		Lost, Truncated, End bool
+		Since                int64
 	}
 	if err := o.Agent.Get(ctx, "/files/read?"+query.Encode(), &part); err != nil {
-		return nil, OrNoFile(err, o.File)
+		return nil, false, OrNoFile(err, o.File)
 	}
 	if query.Has("since") && part.Since == 0 {
-		return nil, fmt.Errorf("agent %s doesn't support --since; upgrade it", o.Agent.Address)
+		return nil, false, fmt.Errorf("agent %s doesn't support --since; upgrade it", o.Agent.Address)
 	}
 	if part.Cursor == "" {
 		offset, err := int64(0), error(nil)
@@ -82,7 +82,7 @@ func (o *Output) next(ctx context.Context) ([]byte, error) {
 		if err == nil {
 			o.offset = &offset
 		}
-		return nil, err
+		return nil, false, err
 	}
 	if part.Truncated {
 		o.Warnings.beginningRemoved(o.File)
@@ -93,9 +93,9 @@ func (o *Output) next(ctx context.Context) ([]byte, error) {
 	o.cursor = part.Cursor
 	data, err := base64.StdEncoding.DecodeString(part.Data)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", o.File, err)
+		return nil, false, fmt.Errorf("read %s: %w", o.File, err)
 	}
-	return data, nil
+	return data, part.End || len(data) == 0, nil
 }
 
 // tailInterval is the interval between checks of a followed file.

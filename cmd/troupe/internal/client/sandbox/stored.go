@@ -16,13 +16,21 @@ import (
 
 // Stored lists the tasks of a query on all agents. A master of Mesos is reported as a failure.
 func Stored(ctx context.Context, master cli.Endpoint, query tasklogs.Query) (*tasklogs.Found, error) {
-	var hosts []*tasklogs.Host
-	err := master.Get(ctx, "/master"+tasklogs.Path+"?hosts=true", &hosts)
+	hosts, err := listHosts(ctx, master)
 	if isUnknownPath(err) {
 		return &tasklogs.Found{Failures: []error{tasklogs.Failure{Host: master.Address, Err: tasklogs.ErrUnsupported}}}, nil
 	} else if err != nil {
 		return nil, err
 	}
+	return storedOn(ctx, master, hosts, query), nil
+}
+
+func listHosts(ctx context.Context, master cli.Endpoint) (hosts []*tasklogs.Host, err error) {
+	err = master.Get(ctx, "/master"+tasklogs.Path+"?hosts=true", &hosts)
+	return hosts, err
+}
+
+func storedOn(ctx context.Context, master cli.Endpoint, hosts []*tasklogs.Host, query tasklogs.Query) *tasklogs.Found {
 	found := tasklogs.Find(ctx, hosts, func(ctx context.Context, host *tasklogs.Host, path string) (io.ReadCloser, error) {
 		agent, err := master.Access.Agent(host.PID)
 		if err != nil {
@@ -38,7 +46,7 @@ func Stored(ctx context.Context, master cli.Endpoint, query tasklogs.Query) (*ta
 		keepIfAny(&found.Tasks, func(t *tasklogs.Task) bool { return t.ID == query.Task || t.HasName(query.Task) })
 		keepIfAny(&found.Tasks, func(t *tasklogs.Task) bool { return t.App != "" || t.Job != "" })
 	}
-	return found, nil
+	return found
 }
 
 func keepIfAny(tasks *[]*tasklogs.Task, wanted func(*tasklogs.Task) bool) {

@@ -1,7 +1,9 @@
 package taskoutput
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -20,6 +22,9 @@ import (
 type Logs struct {
 	command *cobra.Command
 	mu      sync.Mutex // prevents mixed output
+	// These are set for the steps of InOrder.
+	stdout, stderr io.Writer
+	index          *sandbox.Index
 }
 
 // DefineLogs defines the flags for the amount of output.
@@ -28,16 +33,52 @@ func DefineLogs(command *cobra.Command) *Logs {
 	return &Logs{command: command}
 }
 
-// PrintAll prints the output of several tasks with labels.
-func (l *Logs) PrintAll(ctx context.Context, leader cli.Endpoint, tasks []cli.TaskState) error {
-	var all errgroup.Group
-	if !l.Follow() {
-		all.SetLimit(1)
+// PrintAll prints the output of several tasks of the same name, with labels.
+func (l *Logs) PrintAll(ctx context.Context, leader cli.Endpoint, index *sandbox.Index, tasks []cli.TaskState) error {
+	printTask := func(i int, logs *Logs) error {
+		return logs.Print(ctx, leader, tasks[i].FrameworkID, tasks[i].ID, cli.Printable(tasks[i].ID)+" | ")
 	}
+	if l.Follow() {
+		var all errgroup.Group
+		for i := range tasks {
+			all.Go(func() error { return printTask(i, l) })
+		}
+		return all.Wait()
+	}
+	agents := map[string]bool{}
 	for _, task := range tasks {
-		all.Go(func() error { return l.Print(ctx, leader, task.FrameworkID, task.ID, cli.Printable(task.ID)+" | ") })
+		agents[task.AgentID] = true
 	}
-	return all.Wait()
+	index.Load(ctx, tasklogs.Query{Task: tasks[0].Name, Running: true}, agents)
+	return l.InOrder(ctx, index, len(tasks), printTask)
+}
+
+// InOrder runs steps that print output at the same time, and keeps their order. The index has their tasks. It continues after an error.
+func (l *Logs) InOrder(ctx context.Context, index *sandbox.Index, steps int, run func(step int, logs *Logs) error) error {
+	limit, errs := cli.Parallel, make([]error, steps)
+	if Of(l.command).NeedsSearch() { // A search writes directly to the command's output.
+		limit = 1
+	}
+	err := cli.InOrder(steps, limit, l.command.OutOrStdout(), l.command.ErrOrStderr(), func(step int, stdout, stderr io.Writer) {
+		if ctx.Err() == nil {
+			errs[step] = run(step, &Logs{command: l.command, stdout: stdout, stderr: stderr, index: index})
+		}
+	})
+	if ctx.Err() != nil {
+		return nil // interrupting the command is not an error
+	}
+	return errors.Join(append(errs, err)...)
+}
+
+// find returns the sandbox of a task, or with --previous that of its predecessor.
+func (l *Logs) find(ctx context.Context, leader cli.Endpoint, framework, id string) (sandbox.Sandbox, error) {
+	switch {
+	case Of(l.command).Previous:
+		return sandbox.Previous(ctx, leader, framework, id)
+	case l.index != nil:
+		return l.index.Find(ctx, framework, id)
+	}
+	return sandbox.Find(ctx, leader, framework, id)
 }
 
 // Follow reports whether to continue until a task has ended.
@@ -50,11 +91,7 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 	if err := options.Check(); err != nil {
 		return err
 	}
-	find := sandbox.Find
-	if options.Previous {
-		find = sandbox.Previous
-	}
-	box, err := find(ctx, leader, framework, id)
+	box, err := l.find(ctx, leader, framework, id)
 	if err != nil {
 		return err
 	}
@@ -67,7 +104,8 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 	}
 	ended := make(chan struct{})
 	both, reading := errgroup.WithContext(ctx)
-	for name, out := range map[string]io.Writer{"stdout": l.command.OutOrStdout(), "stderr": l.command.ErrOrStderr()} {
+	stdout, stderr := cmp.Or(l.stdout, l.command.OutOrStdout()), cmp.Or(l.stderr, l.command.ErrOrStderr())
+	for name, out := range map[string]io.Writer{"stdout": stdout, "stderr": stderr} {
 		both.Go(func() error {
 			out = Exclusive{&l.mu, out}
 			if label != "" {
@@ -82,7 +120,7 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 				out = lines
 			}
 			log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: options.Lines, Since: since}
-			log.Warnings = sandbox.Warnings{Out: Exclusive{&l.mu, l.command.ErrOrStderr()}, Task: box.Task.ID}
+			log.Warnings = sandbox.Warnings{Out: Exclusive{&l.mu, stderr}, Task: box.Task.ID}
 			return log.Print(reading, out, options.Follow, ended)
 		})
 	}

@@ -11,9 +11,11 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
@@ -31,6 +33,8 @@ type task struct {
 	status *pb.Status
 	item   *pb.Item
 	rank   int
+	// stdout and stderr keep the output of the tasks in order.
+	stdout, stderr io.Writer
 }
 
 // name is unique within the job, such as 7_3 or, in a gang, 7.1.
@@ -41,12 +45,12 @@ func (t task) name() string {
 	return fmt.Sprintf("%s.%d", batchjobs.ItemName(t.status, t.item), t.rank)
 }
 
-func (t task) warnings(command *cobra.Command) sandbox.Warnings {
+func (t task) warnings() sandbox.Warnings {
 	advice := "write results to a file below $MESOS_SANDBOX"
 	if t.status.Job.GetImage() == "" {
 		advice = "write results to a file, or submit the job with --output_file"
 	}
-	return sandbox.Warnings{Out: command.ErrOrStderr(), Task: t.name(), Advice: advice}
+	return sandbox.Warnings{Out: t.stderr, Task: t.name(), Advice: advice}
 }
 
 // ranksOf returns the number of an item's tasks that run the command.
@@ -57,49 +61,77 @@ func ranksOf(job *pb.Job) int {
 	return int(job.GetTasks())
 }
 
-// eachTask visits the sandboxes of the selected items that have started. It continues after an error.
-func eachTask(command *cobra.Command, c batchjobs.Client, id string, onlyFailed bool,
-	visit func(t task, box sandbox.Sandbox, several bool) error) error {
-	ctx := command.Context()
-	selection, status, err := selectedJobs(ctx, c, id)
-	if err != nil {
-		return err
+// selectedTasks are the tasks of the selected items that have started.
+type selectedTasks struct {
+	status    *pb.Status
+	selection batchjobs.Selection
+	items     []*pb.Item
+	sandboxes *sandbox.Index
+	// several means that the selection can have several tasks.
+	several bool
+}
+
+func selectTasks(ctx context.Context, c batchjobs.Client, id string, onlyFailed bool) (s selectedTasks, err error) {
+	s.sandboxes = sandbox.NewIndex(ctx, c.Leader)
+	if s.selection, s.status, err = selectedJobs(ctx, c, id); err != nil {
+		return s, err
 	}
-	several := ranksOf(status.Job) > 1 || status.Job.GetArray() != "" && (selection.Text == "" || selection.Items.Len() > 1)
-	visited, failed := 0, 0
-	for item := range status.AllItems() {
-		if item.Attempts == 0 || !selection.Contains(item) || onlyFailed && item.State != pb.State_FAILED {
+	s.several = ranksOf(s.status.Job) > 1 || s.status.Job.GetArray() != "" && (s.selection.Text == "" || s.selection.Items.Len() > 1)
+	agents := map[string]bool{}
+	for item := range s.status.AllItems() {
+		if item.Attempts == 0 || !s.selection.Contains(item) || onlyFailed && item.State != pb.State_FAILED {
 			continue
 		}
-		missing := 0 // Usually only one task of a gang writes a result.
-		for rank := range ranksOf(status.Job) {
-			t := task{status, item, rank}
-			box, err := sandbox.Find(ctx, c.Leader, status.FrameworkId, pb.TaskID(pb.AttemptID(status.Id, item), rank))
-			if visited++; err == nil {
-				err = visit(t, box, several)
-			}
-			err = explainRefusal(status, err)
-			if !several || ctx.Err() != nil {
-				return cmp.Or(err, ctx.Err())
-			}
-			if errors.Is(err, errNoFile) {
-				if missing++; missing == ranksOf(status.Job) {
-					failed += missing
-					fmt.Fprintf(command.ErrOrStderr(), "%s: %v\n", batchjobs.ItemName(status, item), err)
-				}
-			} else if err != nil {
-				failed++
-				fmt.Fprintf(command.ErrOrStderr(), "%s: %v\n", t.name(), err)
-			}
+		s.items = append(s.items, item)
+		for _, t := range item.Tasks {
+			agents[t.AgentId] = true
 		}
 	}
-	switch {
-	case failed > 0:
-		return fmt.Errorf("can't read the files of %d of %d tasks", failed, visited)
-	case visited == 0 && !onlyFailed:
-		return cli.NotFound(fmt.Errorf("no selected item of job %d has started: %s", status.Id, batchjobs.Summary(status)))
+	if len(s.items) == 0 && !onlyFailed {
+		return s, cli.NotFound(fmt.Errorf("no selected item of job %d has started: %s", s.status.Id, batchjobs.Summary(s.status)))
 	}
-	return nil
+	if s.several {
+		prefix := fmt.Sprintf("batch-%d-", s.status.Id) // of each pb.AttemptID
+		s.sandboxes.Load(ctx, tasklogs.Query{Task: prefix, Framework: s.status.FrameworkId}, agents)
+	}
+	return s, nil
+}
+
+// each visits the sandboxes, several items at a time. It continues after an error.
+func (s selectedTasks) each(command *cobra.Command, visit func(task, sandbox.Sandbox) error) error {
+	ctx, ranks := command.Context(), ranksOf(s.status.Job)
+	visitTask := func(t task) error {
+		box, err := s.sandboxes.Find(ctx, s.status.FrameworkId, pb.TaskID(pb.AttemptID(s.status.Id, t.item), t.rank))
+		if err == nil {
+			err = visit(t, box)
+		}
+		return explainRefusal(s.status, err)
+	}
+	if !s.several && len(s.items) == 1 {
+		return cmp.Or(visitTask(task{s.status, s.items[0], 0, command.OutOrStdout(), command.ErrOrStderr()}), ctx.Err())
+	}
+	var failed atomic.Int64
+	err := cli.InOrder(len(s.items), cli.Parallel, command.OutOrStdout(), command.ErrOrStderr(), func(i int, stdout, stderr io.Writer) {
+		missing := 0 // Usually only one task of a gang writes a result.
+		for rank := 0; rank < ranks && ctx.Err() == nil; rank++ {
+			t := task{s.status, s.items[i], rank, stdout, stderr}
+			switch err := visitTask(t); {
+			case err == nil, ctx.Err() != nil:
+			case !errors.Is(err, errNoFile):
+				failed.Add(1)
+				fmt.Fprintf(stderr, "%s: %v\n", t.name(), err)
+			default:
+				if missing++; missing == ranks {
+					failed.Add(int64(ranks))
+					fmt.Fprintf(stderr, "%s: %v\n", batchjobs.ItemName(s.status, t.item), err)
+				}
+			}
+		}
+	})
+	if err = cmp.Or(ctx.Err(), err); err == nil && failed.Load() > 0 {
+		return fmt.Errorf("can't read the files of %d of %d tasks", failed.Load(), len(s.items)*ranks)
+	}
+	return err
 }
 
 // explainRefusal names the permission that the files of a job require, because agents give no reason.
@@ -120,18 +152,22 @@ func newLogsCommand() *cobra.Command {
 	set := flags.On(command.Flags())
 	onlyFailed := set.Bool("failed", false, "print only the output of failed items")
 	withClient(command, set, func(c batchjobs.Client, args []string) error {
-		return eachTask(command, c, args[0], *onlyFailed, func(t task, box sandbox.Sandbox, several bool) error {
-			if several {
-				fmt.Fprintf(command.OutOrStdout(), "==> %s (%s) <==\n", t.name(), itemState(t.item))
+		tasks, err := selectTasks(command.Context(), c, args[0], *onlyFailed)
+		if err != nil {
+			return err
+		}
+		return tasks.each(command, func(t task, box sandbox.Sandbox) error {
+			if tasks.several {
+				fmt.Fprintf(t.stdout, "==> %s (%s) <==\n", t.name(), itemState(t.item))
 			}
 			if job := t.status.Job; job.Output != "" {
-				fmt.Fprintf(command.ErrOrStderr(), "%s writes its output to %s\n", t.name(), cli.Printable(t.status.File(job.Output, t.item, t.rank)))
+				fmt.Fprintf(t.stderr, "%s writes its output to %s\n", t.name(), cli.Printable(t.status.File(job.Output, t.item, t.rank)))
 			}
 			copyFile := func(name string, out io.Writer) error {
-				output := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1, Warnings: t.warnings(command)}
+				output := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1, Warnings: t.warnings()}
 				return output.CopyTo(command.Context(), out)
 			}
-			err := cmp.Or(copyFile("stdout", command.OutOrStdout()), copyFile("stderr", command.ErrOrStderr()))
+			err := cmp.Or(copyFile("stdout", t.stdout), copyFile("stderr", t.stderr))
 			if cli.IsNotFound(err) && t.item.Message != "" { // The message tells why a task has never started.
 				return cli.NotFound(fmt.Errorf("%s has no output; its attempt ended with: %s", t.name(), cli.Printable(t.item.Message)))
 			}
@@ -150,18 +186,20 @@ current one). Each task of an array or a gang gets its own subdirectory, such as
 		Args: cli.Arguments(2, 3, "the ID of a job and a path in its sandbox"),
 	})
 	withClient(command, flags.On(command.Flags()), func(c batchjobs.Client, args []string) error {
-		var status *pb.Status
-		defer func() { warnOfUnfinished(command.ErrOrStderr(), status, args[0]) }()
-		return eachTask(command, c, args[0], false, func(t task, box sandbox.Sandbox, several bool) error {
-			status = t.status
+		tasks, err := selectTasks(command.Context(), c, args[0], false)
+		if err != nil {
+			return err
+		}
+		defer warnOfUnfinished(command.ErrOrStderr(), tasks.status, tasks.selection)
+		return tasks.each(command, func(t task, box sandbox.Sandbox) error {
 			to := cmp.Or(filepath.Join(args[2:]...), ".")
-			if several {
+			if tasks.several {
 				to = filepath.Join(to, t.name())
 			}
 			if err := os.MkdirAll(to, 0o777); err != nil {
 				return err
 			}
-			fetching := sandbox.Fetching{Agent: box.Agent, To: []string{to}, Sandbox: box.Directory, Warnings: t.warnings(command)}
+			fetching := sandbox.Fetching{Agent: box.Agent, To: []string{to}, Sandbox: box.Directory, Warnings: t.warnings()}
 			inside := path.Clean("/" + args[1])
 			if inside == "/" {
 				return fetching.Folder(command.Context(), box.Directory, ".", 0o755)
@@ -171,7 +209,7 @@ current one). Each task of an array or a gang gets its own subdirectory, such as
 				if cli.IsNotFound(err) {
 					err = fetching.Named(command.Context(), path.Join(box.Directory, uploaded))
 				} else if err == nil && exists(command.Context(), box, uploaded) {
-					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: copied %q from $MESOS_SANDBOX; for the one in the uploaded folder, fetch %q\n",
+					fmt.Fprintf(t.stderr, "warning: %s: copied %q from $MESOS_SANDBOX; for the one in the uploaded folder, fetch %q\n",
 						t.name(), args[1], uploaded)
 				}
 			}
@@ -193,12 +231,8 @@ func exists(ctx context.Context, box sandbox.Sandbox, name string) bool {
 	return slices.ContainsFunc(siblings, func(file *mesos.FileInfo) bool { return path.Base(file.GetPath()) == path.Base(name) })
 }
 
-// warnOfUnfinished reports the selected items that have not succeeded. The status is nil if no task was visited.
-func warnOfUnfinished(out io.Writer, status *pb.Status, id string) {
-	if status == nil {
-		return
-	}
-	selection, _ := batchjobs.ParseSelection(id) // eachTask has validated it.
+// warnOfUnfinished reports the selected items that have not succeeded.
+func warnOfUnfinished(out io.Writer, status *pb.Status, selection batchjobs.Selection) {
 	selected, unfinished := 0, 0
 	for item := range status.AllItems() {
 		if selection.Contains(item) {

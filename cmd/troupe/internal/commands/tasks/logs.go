@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/taskoutput"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
 	"github.com/troupe-project/troupe/messages/chronos"
@@ -40,6 +41,7 @@ With --since, --until or --grep, also search finished tasks. A project then incl
 	marathon.Cluster = cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		framework, id := taskIn(args)
 		ctx, options := command.Context(), taskoutput.Of(command)
+		index := sandbox.NewIndex(ctx, leader)
 		tasks, err := leader.FindTasks(ctx, framework, id)
 		if framework == "" && mayNameProject(id, tasks, err) {
 			isGroup, job, failure := findProjectOrJob(ctx, leader, id)
@@ -57,7 +59,7 @@ With --since, --until or --grep, also search finished tasks. A project then incl
 		isName := isSeveral && several.SameName
 		current := func() error {
 			if isName && !options.Previous {
-				return logs.PrintAll(ctx, leader, several.All())
+				return logs.PrintAll(ctx, leader, index, several.All())
 			}
 			return logs.Print(ctx, leader, framework, id, "")
 		}
