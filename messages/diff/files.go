@@ -13,7 +13,10 @@ import (
 )
 
 // assignment matches the value of a setting in a configuration file that is named like a secret.
-var assignment = pattern.Of(`((?i:PASSW|REQUIREPASS|SECRET|TOKEN|KEY\b)[\w.-]*["']?\s*[:=\s]\s*)\S.*`)
+var assignment = pattern.Of(`((?i:` + strings.Join(settingWords, "|") + `\b)[\w.-]*["']?\s*[:=\s]\s*)\S.*`)
+
+// settingWords are in the names of such settings. The last one must end a word.
+var settingWords = []string{"passw", "requirepass", "secret", "token", "key"}
 
 // withoutFiles returns a definition without the content of its volumes, and these contents by the paths in the container.
 // Volumes of pods have names instead.
@@ -86,9 +89,20 @@ func (s Secrets) unified(before, after string) string {
 	var text strings.Builder
 	for _, line := range slices.Collect(strings.Lines(udiff.Unified("", "", before, after))) {
 		if text.Len() > 0 || strings.HasPrefix(line, "@@") {
-			line = embedded().ReplaceAllString(s.MaskValues(strings.TrimSuffix(line, "\n")), "${1}${3}"+Hidden+"${2}")
-			text.WriteString(assignment().ReplaceAllString(line, "${1}"+Hidden) + "\n")
+			text.WriteString(s.maskLine(strings.TrimSuffix(line, "\n")) + "\n")
 		}
 	}
 	return text.String()
+}
+
+// maskLine hides the secrets in a line of a file. The patterns need half a second for 1 MB, so they get only lines that can match.
+func (s Secrets) maskLine(line string) string {
+	if line = s.MaskValues(line); strings.ContainsAny(line, "@=") {
+		line = embedded().ReplaceAllString(line, "${1}${3}"+Hidden+"${2}")
+	}
+	folded := strings.ToLower(strings.ToUpper(line)) // as (?i) does, also for letters outside of ASCII
+	if slices.ContainsFunc(settingWords, func(word string) bool { return strings.Contains(folded, word) }) {
+		line = assignment().ReplaceAllString(line, "${1}"+Hidden)
+	}
+	return line
 }

@@ -54,6 +54,9 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 				status.Rollout = m.rollout(s, a)
 			}
 			m.addState(s, a, status, msg)
+			if m.config.PinImages && msg.Group != "" {
+				status.Images = &pb.Images{Names: m.imagesOf(a.definition())}
+			}
 			if msg.Domain != "" {
 				status.Domains = m.domainsOf(s, a, m.describeOwner)
 			}

@@ -38,7 +38,8 @@ func (g *Gateway) apps(w http.ResponseWriter, r *http.Request, path []string) {
 		g.versions(w, r, &pb.FindVersions{Id: *join(id[:len(id)-1])}, last)
 	case last == "*" && (r.Method == http.MethodGet || r.Method == http.MethodHead):
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Group: *join(id)}); ok {
-			g.sendApps(w, "*", found.Apps, embeds{deployments: true, counts: true, tasks: true, exact: !wantsExtensions(r)})
+			e := embeds{deployments: true, counts: true, tasks: true, images: g.embedsOf(r).images, exact: !wantsExtensions(r)}
+			g.sendApps(w, "*", found.Apps, e)
 		}
 	default:
 		g.oneApp(w, r, join(path))

@@ -26,10 +26,10 @@ var ErrHeldBack = errors.New("an earlier change has not succeeded")
 
 // errorOf explains why the part with index n hasn't succeeded. It returns nil if the part has succeeded, or continues after --detach.
 func (c *Change) errorOf(ctx context.Context, n int) error {
-	part, rollback := c.Op.Parts[n], c.rollbackOf(n)
+	part := c.Op.Parts[n]
 	switch {
 	case part.State == pb.Part_REFUSED:
-		return errors.Join(c.refusalOf(ctx, part), c.explainPredecessors(ctx, rollback))
+		return errors.Join(c.refusalOf(ctx, part), c.explainPredecessors(ctx, c.rollbackOf(n)))
 	case part.State == pb.Part_SKIPPED:
 		return c.explainSkip(ctx, part.Failure)
 	case part.Failure.GetKind() == pb.Failure_REPLACED && c.isRolledBack(part.Failure.AppId): // The part that has failed names its apps.

@@ -104,7 +104,7 @@ func (s Definition) IsComposeService() bool { return s.Spec().IsComposeService()
 // ImagesFor returns the images, as NAME@DIGEST, that a service gets from a request with the given ones. A Compose service also
 // gets those that were looked up for other services, whatever its pull policy is.
 func ImagesFor(service Definition, images []string) (own []string) {
-	if service.neverPulls() && !service.IsComposeService() {
+	if len(images) == 0 || service.neverPulls() && !service.IsComposeService() {
 		return nil
 	}
 	for _, tag := range service.Tags() {

@@ -66,6 +66,9 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 // movedData returns why the new image of an app with a writable mount looks for its data elsewhere; empty if it doesn't. It is also
 // empty if that image is unknown, in which case its pull probably fails, too.
 func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePaths, error)) string {
+	if s.Before == nil && s.PredecessorImage == "" {
+		return ""
+	}
 	before, after := marathonapi.SpecOf(s.Before), marathonapi.SpecOf(s.After)
 	if s.Before == nil { // Marathon compares its mounts with those of its predecessor.
 		before.Container = &pb.Container{Docker: &pb.Docker{Image: &s.PredecessorImage}, Volumes: after.GetContainer().GetVolumes()}

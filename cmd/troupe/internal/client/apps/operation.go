@@ -81,11 +81,8 @@ func (f Rollouts) Start(ctx context.Context, out io.Writer, request Request) (*C
 		parameters.Set("force", "true")
 	}
 	c := &Change{
-		Rollouts: f, Out: out, request: request, Before: map[string]marathonapi.App{},
+		Rollouts: f, Out: out, request: request, Before: f.readApps(ctx, request.changedApps()),
 		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, statuses: map[string]string{},
-	}
-	for _, id := range request.changedApps() {
-		c.Before[id], _ = f.App(ctx, id) // The request reports errors.
 	}
 	start := func(ctx context.Context) error {
 		return c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request)
@@ -95,6 +92,33 @@ func (f Rollouts) Start(ctx context.Context, out io.Writer, request Request) (*C
 	}
 	c.announce(ctx)
 	return c, nil
+}
+
+// readApps returns apps by ID, with one request. It ignores errors, which the change then reports; those apps are empty.
+func (f Rollouts) readApps(ctx context.Context, ids []string) map[string]marathonapi.App {
+	byID := map[string]marathonapi.App{}
+	for _, id := range ids {
+		byID[id] = marathonapi.AppOf(&pb.AppStatus{App: &pb.App{}})
+	}
+	switch len(ids) {
+	case 0:
+	case 1:
+		byID[ids[0]], _ = f.App(ctx, ids[0])
+	default:
+		prefix := ids[0]
+		for _, id := range ids {
+			for !strings.HasPrefix(id, prefix) {
+				prefix = prefix[:len(prefix)-1]
+			}
+		}
+		found, _ := f.AppsMatching(ctx, prefix)
+		for _, app := range found {
+			if _, isWanted := byID[app.GetId()]; isWanted {
+				byID[app.GetId()] = app
+			}
+		}
+	}
+	return byID
 }
 
 // checkUnlocked returns the error of Start for deployments in progress, without changing anything. Start reports all other errors.

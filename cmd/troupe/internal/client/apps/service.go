@@ -190,8 +190,11 @@ func (s *services) sort() {
 		}
 		seen[one] = true
 		for _, needed := range s.neededBy(one) {
-			for _, other := range s.Definitions {
-				if Within(other.ID, needed) {
+			first, _ := slices.BinarySearchFunc(s.Definitions, needed, func(d *Definition, id string) int { return cmp.Compare(d.ID, id) })
+			for _, other := range s.Definitions[first:] {
+				if !strings.HasPrefix(other.ID, needed) {
+					break
+				} else if Within(other.ID, needed) {
 					add(other)
 				}
 			}
@@ -207,11 +210,12 @@ func (s *services) sort() {
 // neededBy returns the apps and groups on which a service or one of its groups depends.
 func (s *services) neededBy(one *Definition) []string {
 	var names []string
-	for _, name := range one.Spec().Dependencies {
-		names = append(names, appid.Under(appid.Parent(one.ID), name))
+	own, _ := one.Fields["dependencies"].([]any)
+	for _, name := range own {
+		names = append(names, appid.Under(appid.Parent(one.ID), fmt.Sprint(name)))
 	}
 	for _, group := range s.Groups {
-		if Within(one.ID, group.ID) {
+		if len(group.Dependencies) > 0 && Within(one.ID, group.ID) {
 			for _, name := range group.Dependencies {
 				names = append(names, appid.Under(group.ID, name))
 			}

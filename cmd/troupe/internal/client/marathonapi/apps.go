@@ -129,6 +129,19 @@ func (c Client) Summaries(ctx context.Context, embed ...Embed) ([]App, error) {
 	return apps, err
 }
 
+// AppsIn returns the apps of a group and its subgroups with their tasks and images, by ID. Versions before 0.5.0 omit the images.
+func (c Client) AppsIn(ctx context.Context, group string) (map[string]App, error) {
+	var found struct {
+		Apps []summary `json:"*"`
+	}
+	err := c.Get(ctx, "/v2/apps"+strings.TrimSuffix(escaped(group), "/")+"/*"+queryOf(url.Values{}, []Embed{EmbedImages}), &found)
+	byID := map[string]App{}
+	for _, one := range found.Apps {
+		byID[one.GetId()] = App(one)
+	}
+	return byID, err
+}
+
 // AppsMatching returns the apps whose IDs contain a text.
 func (c Client) AppsMatching(ctx context.Context, part string) ([]App, error) {
 	return c.apps(ctx, url.Values{"id": {part}})

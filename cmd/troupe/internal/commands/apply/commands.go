@@ -71,6 +71,7 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 		return nil, cli.UsageError{Err: err}
 	}
 	c.force = *c.instances == "file"
+	defer func() { c.facts = nil }() // The changes outdate them.
 	values, err := readVariables(os.Environ(), *c.variableFiles, *c.variables)
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
 	"github.com/troupe-project/troupe/messages/diff"
@@ -31,6 +32,8 @@ type composeProject struct {
 	// services contains a definition for each app and job. The definitions share their maps with Project, so a change affects both. apps is
 	// the beginning of services, without the jobs.
 	services, apps []definition
+	// positions contains the index of each of the services, by kind and ID.
+	positions map[[2]string]int
 	// lookups caches the responses of the registries, by the ID of the app. The plan therefore deploys the same images whose volumes the
 	// translation has read.
 	lookups map[string]imageLookup
@@ -44,7 +47,9 @@ type composeProject struct {
 
 func newComposeProject(translated *compose.Project) *composeProject {
 	project := &composeProject{Project: translated, lookups: map[string]imageLookup{}, newVolumes: map[string]compose.NewVolume{}}
+	project.positions = map[[2]string]int{}
 	add := func(kind, id string, one compose.App) {
+		project.positions[[2]string{kind, id}] = len(project.services)
 		project.services = append(project.services, definition{kind: kind, id: id, fields: one.Fields, source: one.Source, node: one.Node,
 			fromCompose: true, buildEnvironment: one.BuildEnvironment, buildNames: one.BuildNames, unbuilt: one.Unbuilt})
 	}
@@ -88,7 +93,7 @@ func (c *composeProject) adoptDockerRules(services []definition, planned []apps.
 		if c == nil || service.Same || !service.Restart && document.Instances(service.After) != 0 {
 			continue
 		}
-		if slices.ContainsFunc(diff.Differences(service.Before, service.After),
+		if service.Before == nil || slices.ContainsFunc(diff.Differences(service.Before, service.After),
 			func(d diff.Difference) bool { return !isScaling(d.Path) }) {
 			changed = c.AdoptDockerRules(services[i].id) || changed
 		}
@@ -166,6 +171,9 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	if err := c.builder.resolve(ctx, &c.planner, log, converted.services); err != nil {
 		return nil, nil, err
 	}
+	if len(c.tags) > 0 { // The builds have taken time, and have pushed images.
+		c.facts = c.requestFacts(ctx, translated.Group)
+	}
 	c.project, c.plannedBuilds = converted, c.builder.planned
 	defer printProjectNotes(log, translated)
 	if err := c.adaptProject(ctx); err != nil {
@@ -183,7 +191,10 @@ func (c *common) translate(ctx context.Context, documents []document.Source) (_ 
 	if err != nil {
 		return project, nil, err
 	}
-	existing, unavailable := c.existingFor(ctx, project.Group)
+	if !c.withoutCluster {
+		c.facts = c.requestFacts(ctx, project.Group)
+	}
+	existing, unavailable := c.existingFor(ctx)
 	if unavailable == nil && !c.withoutCluster && project.HasJobs() {
 		existing.Jobs, unavailable = builtin.AfterStart(ctx, c.existingJobs)
 	}
@@ -210,12 +221,12 @@ func (p planner) existingJobs(ctx context.Context) (map[string]object, error) {
 	return byName, err
 }
 
-// existingFor returns what the cluster has for a project with this group.
-func (p planner) existingFor(ctx context.Context, group string) (found compose.Existing, err error) {
+// existingFor returns what the cluster has for the project.
+func (p planner) existingFor(ctx context.Context) (found compose.Existing, err error) {
 	if p.withoutCluster {
 		return found, nil
 	}
-	existing, err := builtin.AfterStart(ctx, p.marathon.Existing)
+	existing, err := p.facts.existing()
 	if err != nil {
 		return found, err
 	}
@@ -224,25 +235,25 @@ func (p planner) existingFor(ctx context.Context, group string) (found compose.E
 	for _, service := range existing.Services {
 		found.ConfiguredAt[service.ID] = service.ConfiguredAt
 	}
-	found.Confined = preflight.Confines(ctx, p.marathon.Service, group)
+	found.Confined = p.facts.isConfined()
 	if found.Volumes, err = (composeCluster{planner: p}).Volumes(ctx); err != nil && !cli.IsNotFound(err) { // A Marathon can lack named volumes.
 		return found, err
 	}
-	images, err := p.marathon.ProjectImages(ctx, group)
+	images, err := p.facts.projectImages()
 	found.Images, found.Builds = images.Images, images.Built
 	return found, err
 }
 
 func (p planner) adaptProject(ctx context.Context) error {
-	agents := preflight.ListAgents(ctx, p.marathon.Service)
-	if err := agents.RequireImages(ctx); err != nil {
+	agents, err := p.facts.agents()
+	if err != nil {
 		return cli.Refused(err)
 	}
 	var pending []string
 	for _, planned := range p.plannedBuilds {
 		pending = append(pending, planned.ID)
 	}
-	err := p.project.Adapt(ctx, composeCluster{p, agents}, compose.Agents{Hosts: agents.Hosts(), GPUs: agents.GPUs()}, pending)
+	err = p.project.Adapt(ctx, composeCluster{p, agents}, compose.Agents{Hosts: agents.Hosts(), GPUs: agents.GPUs()}, pending)
 	if errors.Is(err, compose.ErrNoGPUs) {
 		err = fmt.Errorf("%w. %s", err, reason.EnableGPUs)
 	}
@@ -264,7 +275,11 @@ type composeCluster struct {
 }
 
 func (c composeCluster) Volumes(ctx context.Context) (found []compose.Volume, err error) {
-	all, err := c.planner.marathon.Volumes(ctx)
+	read := func() ([]marathonapi.Volume, error) { return c.planner.marathon.Volumes(ctx) }
+	if c.planner.facts != nil {
+		read = c.planner.facts.volumes
+	}
+	all, err := read()
 	for _, v := range all {
 		found = append(found, compose.Volume{
 			ID: v.ID, Name: v.Name, Generation: v.Generation, Current: v.IsCurrent(), Deleting: v.State == "deleting", Restored: v.Restored,
@@ -275,16 +290,32 @@ func (c composeCluster) Volumes(ctx context.Context) (found []compose.Volume, er
 }
 
 func (c composeCluster) Hosts(ctx context.Context, id string) (map[string]string, error) {
+	app, isListed := c.member(id)
 	hosts := map[string]string{}
-	return hosts, c.planner.marathon.AddHosts(ctx, id, hosts)
+	if !isListed {
+		return hosts, c.planner.marathon.AddHosts(ctx, id, hosts)
+	}
+	for _, task := range app.Tasks {
+		hosts[task.GetSlaveId()] = task.GetHost()
+	}
+	return hosts, nil
+}
+
+// member returns an app of the project. If it isn't listed, a request for the app itself returns the reason.
+func (c composeCluster) member(id string) (app marathonapi.App, isListed bool) {
+	if c.planner.facts != nil {
+		all, _ := c.planner.facts.members()
+		app, isListed = all[id]
+	}
+	return app, isListed
 }
 
 func (c composeCluster) OutdatedDefinition(ctx context.Context, id string) (object, error) {
 	return c.planner.marathon.OutdatedDefinition(ctx, id)
 }
 
-func (c composeCluster) MissingNetwork(ctx context.Context) error {
-	return preflight.RequireNetwork(ctx, c.planner.marathon.Service) // If the masters can't be asked, Marathon decides.
+func (c composeCluster) MissingNetwork(context.Context) error {
+	return c.planner.facts.missingNetwork() // If the masters can't be asked, Marathon decides.
 }
 
 func (c composeCluster) ServicePorts(ctx context.Context) map[string][]routing.ServicePort {
@@ -292,6 +323,9 @@ func (c composeCluster) ServicePorts(ctx context.Context) map[string][]routing.S
 }
 
 func (c composeCluster) ImagesOf(ctx context.Context, id string) ([]string, error) {
+	if app, isListed := c.member(id); isListed && app.Images != nil {
+		return app.Images.Names, nil
+	}
 	return c.planner.marathon.ImagesOf(ctx, id)
 }
 

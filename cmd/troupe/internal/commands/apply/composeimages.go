@@ -9,7 +9,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/imageapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/preflight"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/lib/compose"
 )
 
@@ -23,14 +22,14 @@ func (p planner) addImageSources(ctx context.Context, project *compose.Project, 
 		return nil
 	}
 	if project.ReadsFiles() {
-		supported, err := imageapi.SupportsContent(ctx, *leader)
+		supported, err := p.facts.supportsContent()
 		if existing.LacksContent = !supported; cli.StatusOf(cli.ForScripts(err)) == cli.StatusUnreachable {
 			return fmt.Errorf("query the image store: %w", err) // A folder would permanently get a volume.
 		}
 	}
-	existing.Logins, _ = secretapi.Logins(ctx, *leader) // After an error, services keep their logins.
+	existing.Logins, _ = p.facts.logins() // After an error, services keep their logins.
 	if buildable := project.BuildableImages(*existing); len(buildable) > 0 {
-		agents := preflight.AgentsAt(ctx, *leader)
+		agents, _ := p.facts.agents() // adaptProject reports the error.
 		existing.Unpublished = slices.DeleteFunc(buildable, func(image string) bool { return !agents.IsUnpublished(ctx, image, project.Group) })
 	}
 	return nil

@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"slices"
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/secretapi"
@@ -36,12 +35,14 @@ func (c *composeProject) serviceOf(one change) (service compose.App, found bool)
 	if c == nil || !one.definition.fromCompose || !one.isOne() {
 		return service, false
 	}
-	all := slices.Concat(c.Apps, c.Jobs) // in the order of c.services
-	at := slices.IndexFunc(c.services, func(d definition) bool { return d.kind == one.Kind && d.id == one.ID })
-	if at < 0 {
+	at, found := c.positions[[2]string{one.Kind, one.ID}]
+	switch {
+	case !found:
 		return service, false
+	case at < len(c.Apps):
+		return c.Apps[at], true
 	}
-	return all[at], true
+	return c.Jobs[at-len(c.Apps)], true
 }
 
 // adoptSecretVariables moves the variables of the services that are replaced anyway to secrets. It reports whether the changes are

@@ -104,6 +104,8 @@ type planner struct {
 	secrets diff.Secrets
 	// project is nil without a Compose file.
 	project *composeProject
+	// facts is nil, except while a project is compared with a cluster.
+	facts *facts
 	// outline is that of the project or of a saved plan. Without it, the changes form no revision.
 	outline *outline
 }
@@ -138,6 +140,8 @@ func (p planner) compare(ctx context.Context, found definitions, prune bool, vol
 	var err error
 	switch {
 	case len(found.groups) == 0 && of(group) == nil:
+	case of(group, app, pod) != nil && p.facts != nil:
+		existing, err = p.facts.existing()
 	case of(group, app, pod) != nil:
 		existing, err = builtin.AfterStart(ctx, p.marathon.Existing)
 	default:

@@ -73,7 +73,11 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 			changes[i].prependNote("deletes its volumes and their data: " + strings.Join(c.Volumes, ", "))
 		}
 	}
-	stored, err := p.chronos.Variables(ctx)
+	listJobs := func() (map[string]map[string]string, error) { return p.chronos.Variables(ctx) }
+	if p.facts != nil && !found.jobs { // Otherwise the plan may have waited for Chronos to start.
+		listJobs = p.facts.jobVariables
+	}
+	stored, err := listJobs()
 	if err != nil && found.jobs { // Otherwise there may be no Chronos.
 		return nil, err
 	}
