@@ -3,6 +3,8 @@ package marathon
 import (
 	"cmp"
 	"fmt"
+	"iter"
+	"path"
 	"slices"
 	"strings"
 
@@ -80,14 +82,38 @@ func (m *Marathon) giftsOf(record *pb.AppRecord) []string {
 	return held
 }
 
-// recordsIn returns the records of the existing and deleted apps of a group, without its subgroups.
-func (m *Marathon) recordsIn(group string) []*pb.AppRecord {
-	return slices.DeleteFunc(m.histories(group), func(record *pb.AppRecord) bool { return appid.Parent(record.GetId()) != group })
+// recordsIn iterates over the matching records of the existing and deleted apps of a group, without its subgroups. It runs for each
+// service of a project, so it allocates nothing.
+func (m *Marathon) recordsIn(group string, matches func(*pb.AppRecord) bool) iter.Seq[*pb.AppRecord] {
+	return func(yield func(*pb.AppRecord) bool) {
+		visit := func(record *pb.AppRecord) bool {
+			return !matches(record) || appid.Parent(record.GetId()) != group || yield(record)
+		}
+		for a := range m.apps.Below(group) {
+			if !visit(a.record) {
+				return
+			}
+		}
+		for _, record := range m.past.All() {
+			if !visit(record) {
+				return
+			}
+		}
+	}
 }
 
 // groupHas reports whether a gift belongs to the group of an app.
 func (m *Marathon) groupHas(id string, one gift) bool {
-	return slices.ContainsFunc(m.recordsIn(appid.Parent(id)), func(record *pb.AppRecord) bool { return one.isIn(m.giftsOf(record)) })
+	mayHold := func(record *pb.AppRecord) bool {
+		versions := record.Versions
+		return len(record.Retained)+len(record.Given) > 0 || len(versions) > 0 && !versions[len(versions)-1].GetConfined()
+	}
+	for record := range m.recordsIn(appid.Parent(id), mayHold) {
+		if one.isIn(m.giftsOf(record)) {
+			return true
+		}
+	}
+	return false
 }
 
 // noteGifts updates the record of an app before it gets the definition of a change.
@@ -124,11 +150,9 @@ func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(sli
 
 // takeBackGifts leaves a group only the gifts that are in the latest definitions of its apps.
 func (m *Marathon) takeBackGifts(group string) {
-	for _, record := range m.recordsIn(group) {
-		if record.Retained != nil {
-			record.Retained = nil
-			m.keepRecord(record)
-		}
+	for _, record := range slices.Collect(m.recordsIn(group, func(record *pb.AppRecord) bool { return record.Retained != nil })) {
+		record.Retained = nil
+		m.keepRecord(record)
 	}
 }
 
@@ -197,17 +221,24 @@ func (m *Marathon) meansOtherHost(name, network, group string) bool {
 	if strings.Contains(name, ".") {
 		return true
 	}
-	for _, owner := range m.apps {
-		def := owner.definition()
-		if appid.Parent(owner.id()) == group || !definition.IsService(def) || !slices.Contains(serviceNames(def), name) {
-			continue
+	var owners []*pb.App
+	for _, a := range m.apps {
+		def := a.definition()
+		// Splitting the aliases of every app would take most of the time.
+		mayHaveName := path.Base(a.id()) == name || definition.SharedNetwork(def).GetLabels()[routing.AliasesLabel] != ""
+		if mayHaveName && appid.Parent(a.id()) != group && definition.IsService(def) && slices.Contains(serviceNames(def), name) {
+			owners = append(owners, def)
 		}
-		for _, client := range m.apps {
-			home, groups := appid.Parent(client.id()), definition.NetworkGroups(client.definition())
-			isStranger := home != group && home != appid.Parent(owner.id())
-			if isStranger && routing.Reaches(groups, []string{network}) && routing.Reaches(groups, definition.NetworkGroups(def)) {
-				return true
-			}
+	}
+	if owners == nil {
+		return false
+	}
+	for _, client := range m.apps {
+		home, groups := appid.Parent(client.id()), definition.NetworkGroups(client.definition())
+		if home != group && routing.Reaches(groups, []string{network}) && slices.ContainsFunc(owners, func(owner *pb.App) bool {
+			return home != appid.Parent(owner.GetId()) && routing.Reaches(groups, definition.NetworkGroups(owner))
+		}) {
+			return true
 		}
 	}
 	return false
