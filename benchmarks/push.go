@@ -138,8 +138,9 @@ func runSilently(command *exec.Cmd) error {
 func (e *environment) measureRebuilds(ctx context.Context) (all []report.Measurement) {
 	folder := e.folder("docker")
 	socket := "unix://" + folder + "/socket"
-	engine := exec.Command("dockerd", "--host="+socket, "--data-root="+folder+"/data", "--exec-root="+folder+"/exec", "--pidfile="+folder+"/pid")
-	engine.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS}
+	engine := exec.Command("dockerd", "--host="+socket, "--data-root="+folder+"/data", "--exec-root="+folder+"/exec", "--pidfile="+folder+"/pid",
+		"--bridge=none", "--iptables=false", "--ip6tables=false", "--ip-forward=false") // It shares the network, as on a laptop.
+	engine.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	defer e.startProgram(engine)()
 	master, _, stop := e.startCluster(ctx, "--isolation=namespaces/pid,filesystem/linux,docker/runtime", "--image_providers=docker", "--docker_store_dir="+e.folder("images"))
 	defer stop()
@@ -161,11 +162,10 @@ func (e *environment) measureRebuilds(ctx context.Context) (all []report.Measure
 	for _, size := range []int{smallImageMB, e.imageSize} {
 		findMaterial(ctx).writeLayer(folder+"/base.tar.gz", 0, size<<20)
 		check(run("docker", "import", folder+"/base.tar.gz", "base"))
-		var added, exported []time.Duration
+		var added []time.Duration
 		for range pushRounds + 1 { // The first round sends the base image.
 			edit()
 			built := timed(func() { check(run("docker", "build", "--tag=alone", ".")) })
-			exported = append(exported, timed(func() { check(run("sh", "-c", "docker save alone > /dev/null")) }))
 			url := edit()
 			command, running := errgroup.WithContext(ctx)
 			command.Go(func() error { return run(e.troupe, "app", "run", "shop/web", "--build=.", "--network=host") })
@@ -174,8 +174,7 @@ func (e *environment) measureRebuilds(ctx context.Context) (all []report.Measure
 			check(errors.Join(command.Wait(), err))
 		}
 		m := report.Median(fmt.Sprintf("from a changed line to the new version, without the build; image of %d MB", size), "ms", report.Milliseconds(added[1:]))
-		m.Goal, m.Note = 1000, m.Note+fmt.Sprintf("; `docker save` alone takes %.0f ms", report.Milliseconds(exported[1:]).Median())
-		all = append(all, m)
+		all = append(all, m.Within(1000))
 	}
 	return all
 }

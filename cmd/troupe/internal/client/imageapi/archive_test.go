@@ -38,7 +38,7 @@ func ociArchive(t *testing.T, configs ...v1.ConfigFile) archive {
 	}
 	files := new(Scratch)
 	t.Cleanup(files.Close)
-	return must(must(fileSource("test", &file, files)).open())
+	return must(must(fileSource("test", &file, files)).open(nil))
 }
 
 // The pushed manifest depends only on the chosen image, so a new attestation deploys nothing.

@@ -4,8 +4,8 @@
 //	// Deploy image.String(), which is troupe.internal/shop/web@sha256:…
 //	err = image.MoveTag(ctx)
 //
-// The user's engine builds and exports an image (engine.go, archive.go), and the command sends what the masters lack (push.go). The
-// engine never connects to the cluster, so it needs no certificate or login, and can be in a virtual machine.
+// The user's engine builds an image (engine.go), and passes it to the command (export.go, archive.go). The command sends what the masters
+// lack (push.go). The engine never connects to the cluster, so it needs no certificate or login, and can be in a virtual machine.
 package imageapi
 
 import (
@@ -20,6 +20,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -112,8 +113,10 @@ type Result struct {
 	engine   engine
 	platform v1.Platform
 	// tag is a local name that no other build has.
-	tag     string
-	targets []images.Name
+	tag       string
+	targets   []images.Name
+	image     localImage
+	pushFlags func() (flags []string, canReach bool)
 }
 
 // Make builds the image for the targets without changing the cluster. The caller must close the result.
@@ -139,13 +142,16 @@ func (b Build) Make(ctx context.Context, leader cli.Endpoint, log io.Writer, tar
 	own := images.Name{Repository: names[0].Repository, Tag: "build-" + rand.Text()}.String()
 	b.Platform = platform.String()
 	fmt.Fprintf(log, "building %s from %s\n", names[0], cli.Printable(b.Source()))
+	pushFlags := sync.OnceValues(func() ([]string, bool) { return e.pushFlags(ctx) })
+	go pushFlags()
 	if err := e.build(ctx, b, log, names[0].String(), own); err != nil {
 		return nil, err
 	}
-	if _, err := e.imageID(ctx, own); err != nil {
+	image, err := e.inspect(ctx, own)
+	if err != nil {
 		return nil, fmt.Errorf("%w; if your builder doesn't load its results, set BUILDX_BUILDER=default", err)
 	}
-	return &Result{e, platform, own, names}, nil
+	return &Result{e, platform, own, names, image, pushFlags}, nil
 }
 
 // Close removes the temporary tag.
@@ -155,12 +161,8 @@ func (r *Result) Close(ctx context.Context) {
 
 // CheckName returns an error if a local name that the build has set now belongs to another image.
 func (r *Result) CheckName(ctx context.Context, name string) error {
-	built, err := r.engine.imageID(ctx, r.tag)
-	if err != nil {
-		return err
-	}
-	current, err := r.engine.imageID(ctx, name)
-	if err == nil && current != built {
+	current, err := r.engine.inspect(ctx, name)
+	if err == nil && current.id != r.image.id {
 		return fmt.Errorf("another build has replaced the base image %s in %s; run the command again when that build has ended", name, r.engine)
 	}
 	return err
@@ -171,13 +173,16 @@ func (r *Result) Push(ctx context.Context, leader cli.Endpoint, log io.Writer) (
 	return r.push(ctx, leader, log, false)
 }
 
-func (r *Result) push(ctx context.Context, leader cli.Endpoint, log io.Writer, movesTags bool) ([]Pushed, error) {
+func (r *Result) push(ctx context.Context, leader cli.Endpoint, log io.Writer, movesTags bool) (_ []Pushed, err error) {
 	var files Scratch
 	defer files.Close()
-	built, err := r.engine.source(ctx, r.tag, &files)
-	if err != nil {
-		return nil, err
-	}
+	whole := r.engine.source(ctx, r.image, &files)
+	built := Source{whole.id, func(isStored func(v1.Hash) bool) (archive, error) {
+		if changed, err := r.export(ctx, isStored, &files); err == nil {
+			return changed, nil
+		}
+		return whole.open(isStored) // Docker Desktop and rootless Docker have their own loopback interface.
+	}}
 	pushed := make([]Pushed, len(r.targets))
 	for i, name := range r.targets {
 		if pushed[i], err = PushImage(ctx, leader, log, built, r.platform, name, movesTags); err != nil {

@@ -105,13 +105,6 @@ func isRepository(cache string) bool {
 	return err == nil && !strings.Contains(cache, "=")
 }
 
-// imageID returns the digest of an image's configuration or, with containerd's image store, of its manifest.
-func (e engine) imageID(ctx context.Context, image string) (string, error) {
-	var out strings.Builder
-	err := e.run(ctx, &out, "inspect", "--format={{.Id}}", "--", image)
-	return "sha256:" + strings.TrimPrefix(strings.TrimSpace(out.String()), "sha256:"), err
-}
-
 // run runs a subcommand of `docker image`.
 func (e engine) run(ctx context.Context, out io.Writer, args ...string) error {
 	var messages bytes.Buffer

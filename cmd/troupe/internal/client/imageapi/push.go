@@ -2,7 +2,6 @@ package imageapi
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -67,7 +66,10 @@ func (p *push) putBlobs(ctx context.Context, from Source, tag string) (image sto
 	if same, found := p.findImage(ctx, from.id); found {
 		return same, nil
 	}
-	files, err := from.open()
+	files, err := from.open(func(diffID v1.Hash) bool {
+		_, found := p.findLayer(ctx, diffID)
+		return found
+	})
 	if err != nil {
 		return image, err
 	}
@@ -83,7 +85,7 @@ func (p *push) putBlobs(ctx context.Context, from Source, tag string) (image sto
 	sending, ctx := errgroup.WithContext(ctx)
 	sending.SetLimit(concurrentLayers)
 	sending.Go(func() error {
-		return p.putBlob(ctx, config.Digest, io.NewSectionReader(bytes.NewReader(saved.rawConfig), 0, config.Size), &p.progress)
+		return p.putBlob(ctx, config.Digest, sectionOf(saved.rawConfig), &p.progress)
 	})
 	for i, diffID := range diffIDs {
 		if slices.Index(diffIDs, diffID) < i {

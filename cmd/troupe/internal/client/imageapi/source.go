@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
@@ -16,16 +17,18 @@ import (
 type Source struct {
 	// id is the image's ID in its engine; empty for a file.
 	id string
-	// open isn't called if the cluster has the image with that ID.
-	open func() (archive, error)
+	// open isn't called if the cluster has the image with that ID. The archive can lack the layers that are stored.
+	open func(isStored func(diffID v1.Hash) bool) (archive, error)
 }
 
-func (e engine) source(ctx context.Context, image string, files *Scratch) (Source, error) {
-	id, err := e.imageID(ctx, image)
-	return Source{id, sync.OnceValues(func() (archive, error) {
+// source returns a source that saves the whole image.
+func (e engine) source(ctx context.Context, image localImage, files *Scratch) Source {
+	id := image.id.String()
+	save := sync.OnceValues(func() (archive, error) {
 		// Podman opens /dev/stdout again, so it gets a pipe instead of the deleted file.
 		return files.archive(func(out io.Writer) error { return e.run(ctx, io.MultiWriter(out), "save", "--", id) })
-	})}, err
+	})
+	return Source{id, func(func(v1.Hash) bool) (archive, error) { return save() }}
 }
 
 // FindSource interprets the flag --from.
@@ -59,7 +62,8 @@ func EngineSource(ctx context.Context, image string, files *Scratch) (Source, er
 	if err != nil {
 		return Source{}, err
 	}
-	return e.source(ctx, image, files)
+	local, err := e.inspect(ctx, image)
+	return e.source(ctx, local, files), err
 }
 
 // fileSource reads a plain file in place, and copies pipes and compressed files.
@@ -81,7 +85,7 @@ func fileSource(name string, input io.Reader, files *Scratch) (Source, error) {
 	if err != nil {
 		return Source{}, fmt.Errorf("%s: %w", name, err)
 	}
-	return Source{open: func() (archive, error) { return content, nil }}, nil
+	return Source{open: func(func(v1.Hash) bool) (archive, error) { return content, nil }}, nil
 }
 
 func isRegular(file *os.File) bool {
