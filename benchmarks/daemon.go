@@ -55,15 +55,19 @@ func (d *daemon) restart(ctx context.Context) error {
 	if err := d.command.Start(); err != nil {
 		return err
 	}
+	path := "/health"
+	if d.line[1] == "chronos" {
+		path = "/ping"
+	}
 	// A refused connection costs little, so that a short interval doesn't slow down the start.
-	err := eventually(ctx, time.Millisecond, "/health", func() error {
-		response, err := http.Get("http://" + d.address + "/health")
+	err := eventually(ctx, time.Millisecond, path, func() error {
+		response, err := http.Get("http://" + d.address + path)
 		if err != nil {
 			return fmt.Errorf("%w; log: %s", err, d.tail())
 		}
 		defer response.Body.Close()
 		if response.StatusCode != http.StatusOK {
-			return fmt.Errorf("/health: %s", response.Status)
+			return fmt.Errorf("%s: %s", path, response.Status)
 		}
 		return nil
 	})

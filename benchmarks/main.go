@@ -56,7 +56,7 @@ var benchmarks = []benchmark{
 	{"teams", "the list of apps for users who are limited to some of 1,000 groups", measureTeams},
 	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
 	{"wake", "the first response of a sleeping app, beside the start of its program alone (root)", measureWake},
-	{"apply", "troupe apply with 1,000 and with 10,000 apps", measureApply},
+	{"commands", "everyday commands, routes and pages at two sizes, directly and through SSH", measureCommands},
 	{"history", "bytes and memory after 500 deployments of a Compose project", measureHistory},
 	{"webui", "the first page of the web UI in Chromium, with 10,000 tasks", measureWebUI},
 }
@@ -75,6 +75,8 @@ type comparison struct {
 	rounds int
 	peers  peersOptions
 	fleet  fleetOptions
+	// rows selects among those of commands.
+	rows string
 	// logs and phaseTimeout are for fleet.
 	logs         string
 	phaseTimeout time.Duration
@@ -147,6 +149,7 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&o.fleet.hosts, "hosts", standardFleet.hosts, "sizes to which the cluster of fleet grows, comma-separated")
 	flags.StringVar(&o.fleet.phases, "phases", standardFleet.phases, "phases of fleet to run, comma-separated")
 	flags.DurationVar(&o.phaseTimeout, "phase_timeout", 3*time.Minute, "timeout for a deployment, an update or a recovery in fleet")
+	flags.StringVar(&o.rows, "rows", "", "regular expression for the rows of commands to run; also prints their requests")
 	flags.StringVar(&o.logs, "logs", "", "folder for the journals of the hosts of fleet")
 	root.AddCommand(newPlayCommand())
 	return root
@@ -167,6 +170,8 @@ func (o *options) validate(names []string) error {
 		return fmt.Errorf("flag --rounds: expected a positive number, got %d", o.rounds)
 	case o.write && (o.binary != "" || o.size != standard || o.rounds != 0 || o.peers != standardPeers || o.fleet != standardFleet):
 		return fmt.Errorf("--write can't be used with --binary, or with flags that change the size of a benchmark")
+	case o.write && o.rows != "":
+		return fmt.Errorf("--write and --rows can't be used together")
 	case o.write && o.former != "" && slices.ContainsFunc(names, isAlternated):
 		return fmt.Errorf("--write can be used with --former only for peers and fleet")
 	case o.former != "":

@@ -43,11 +43,9 @@ func measureWebUI(ctx context.Context, e *environment) []report.Measurement {
 		for i := range e.times(opened) + 1 {
 			check(page.Call("Page.navigate", map[string]any{"url": "about:blank"}, nil))
 			before := browserTime(page)
-			check(page.Call("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/" + moment.page}, nil))
-			var shown struct{ Result struct{ Value float64 } }
-			check(page.Call("Runtime.evaluate", map[string]any{"expression": fmt.Sprintf(awaitText, moment.text), "awaitPromise": true, "returnByValue": true}, &shown))
+			shown := showPage(page, "http://"+c.master.address+"/"+moment.page, moment.text)
 			if i > 0 {
-				times, work = append(times, shown.Result.Value), append(work, 1000*(browserTime(page)-before))
+				times, work = append(times, shown), append(work, 1000*(browserTime(page)-before))
 			}
 		}
 		m := report.Median(moment.name, "ms", times)
@@ -55,6 +53,15 @@ func measureWebUI(ctx context.Context, e *environment) []report.Measurement {
 		measured = append(measured, m.Within(moment.goal))
 	}
 	return measured
+}
+
+// showPage opens a page, and returns the milliseconds until it shows a text.
+func showPage(page *chromium.Page, url, text string) float64 {
+	check(page.Call("Page.navigate", map[string]any{"url": url}, nil))
+	var shown struct{ Result struct{ Value float64 } }
+	evaluation := map[string]any{"expression": fmt.Sprintf(awaitText, text), "awaitPromise": true, "returnByValue": true}
+	check(page.Call("Runtime.evaluate", evaluation, &shown))
+	return shown.Result.Value
 }
 
 // browserTime returns the CPU time of all processes of the browser, in seconds.

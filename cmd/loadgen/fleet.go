@@ -124,7 +124,7 @@ type shared struct {
 }
 
 func (f Fleet) share() (s *shared, err error) {
-	s = &shared{client: &http.Client{Transport: &http.Transport{}}, api: &http.Server{Handler: health(), ReadHeaderTimeout: time.Minute}}
+	s = &shared{client: &http.Client{Transport: &http.Transport{}}, api: &http.Server{Handler: agentAPI(), ReadHeaderTimeout: time.Minute}}
 	if f.queriesMasters() { // Each agent keeps its own connection for these requests, as real agents do.
 		s.client.Transport = &http.Transport{MaxIdleConnsPerHost: f.Agents}
 	}
@@ -140,9 +140,10 @@ func (f Fleet) share() (s *shared, err error) {
 	return s, err
 }
 
-func health() http.Handler {
+func agentAPI() http.Handler {
 	routes := http.NewServeMux()
 	routes.HandleFunc("/health", func(http.ResponseWriter, *http.Request) {})
+	routes.HandleFunc("/image-volumes", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("{}")) }) // Images declare none.
 	return routes
 }
 
