@@ -17,8 +17,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// `docker save` writes all layers, which takes seconds for each 100 MB. Only a push can leave out some, so an engine on this computer pushes
-// its builds to the command.
+// `docker save` writes all layers, which takes seconds for each 100 MB. Only a push can leave out some, so an engine on this computer
+// pushes its builds to the command.
 
 // pushFlags returns the flags of a push to a receiver. canReach is false for an engine on another computer.
 func (e engine) pushFlags(ctx context.Context) (flags []string, canReach bool) {
