@@ -70,6 +70,7 @@ type limits struct {
 	levels   map[string]rights.Level // by group
 	users    map[string]string       // by group
 	services []string
+	metrics  bool // see Principal.ReadsMetrics
 }
 
 // errUndecided means that the grants of a principal are unknown.
@@ -173,6 +174,7 @@ func (g *Grants) ofNode(name string) Principal {
 }
 
 func (l *limits) add(grantee *local.Grantee) {
+	l.metrics = l.metrics || grantee.GetToken().GetMetrics()
 	for _, grant := range grantee.GetGrants() {
 		level, _ := rights.ParseLevel(grant.GetLevel()) // A level of a later version allows nothing.
 		l.levels[grant.GetGroup()] = max(l.levels[grant.GetGroup()], level)

@@ -120,6 +120,10 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			protectFromBalancer(endpoint, next, w, r)
 			return
 		}
+		if rule.Metrics && Of(r).ReadsMetrics() {
+			g.serveMetrics(rule, endpoint, next, w, r)
+			return
+		}
 		if err := g.checkLimits(Of(r), rule); err != nil && rule.Realm != Marathon { // Admit decides for services.
 			respond(w, http.StatusForbidden, err.Error())
 			return

@@ -118,6 +118,9 @@ func (g *Guard) checkLimits(who Principal, rule Rule) error {
 
 // lacks returns the error for a limited principal that needs a level in all groups.
 func (p Principal) lacks(level rights.Level) error {
+	if p.ReadsMetrics() && highest(p.Grants()) == rights.None {
+		return errors.New("Not authorized: " + p.Name + " only reads metrics")
+	}
 	if p.limited && highest(p.Grants()) == rights.None {
 		return errors.New("Not authorized: " + p.Name + " has no grant. An admin gives one with `troupe access grant " + p.Name + " viewer GROUP`")
 	}

@@ -188,8 +188,9 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 		// Expires is in seconds since 1970; 0: never.
 		Expires int64 `json:"expires"`
 		// Grants is present for limited principals.
-		Grants map[string]rights.Level `json:"grants"`
-		Users  map[string]string       `json:"users"`
+		Grants  map[string]rights.Level `json:"grants"`
+		Users   map[string]string       `json:"users"`
+		Metrics bool                    `json:"metrics"`
 	}
 	leader := rest.Client{HTTP: m.Client, Leader: m.Leader, Header: http.Header{"Authorization": {proof}}}
 	_, err = leader.Call(ctx, http.MethodGet, "/rights?acls=true&grants=true", nil, &answer)
@@ -208,7 +209,7 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 		who.Expires = time.Unix(answer.Expires, 0)
 	}
 	if answer.Grants != nil {
-		who.limited, who.limits = true, &limits{levels: answer.Grants, users: answer.Users}
+		who.limited, who.limits = true, &limits{levels: answer.Grants, users: answer.Users, metrics: answer.Metrics}
 	}
 	for _, text := range answer.ACLs {
 		one := &local.Rights{}

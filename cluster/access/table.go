@@ -63,6 +63,8 @@ type Rule struct {
 	Forwards bool
 	// Anybody means that the entry point reveals and changes nothing of any group, so principals without a grant may use it.
 	Anybody bool
+	// Metrics means that tokens for metrics may use the endpoint.
+	Metrics bool
 	// About describes an endpoint in one sentence for its page in /help.
 	About string
 }
@@ -98,6 +100,12 @@ func (r Rule) In(realm Realm) Rule {
 // ByGroup returns the rule for code that checks the caller's levels in groups.
 func (r Rule) ByGroup() Rule {
 	r.Groups = true
+	return r
+}
+
+// ForMetrics returns the rule for an endpoint that tokens for metrics may use.
+func (r Rule) ForMetrics() Rule {
+	r.Metrics = true
 	return r
 }
 

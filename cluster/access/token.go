@@ -39,6 +39,8 @@ type TokenInfo struct {
 	Created int64  `json:"created"`
 	Expires int64  `json:"expires"`
 	Creator string `json:"creator"`
+	// Metrics means that the token reads all metrics without a grant.
+	Metrics bool `json:"metrics,omitempty"`
 }
 
 // IsToken reports whether a principal is that of a token.
@@ -46,19 +48,28 @@ func IsToken(principal string) bool { return strings.HasPrefix(principal, tokenP
 
 // CreateToken stores a token with levels in groups, and returns its credential. A validity of 0 is unlimited.
 func (g *Guard) CreateToken(r *http.Request, store *Store, name string, levels []Grant, validity time.Duration) (Credential, error) {
-	made := Credential{Principal: tokenPrefix + name, Secret: secretPrefix + strings.ToLower(rand.Text())}
-	switch {
-	case !tokenName().MatchString(name):
-		return made, invalid("invalid name %q: expected at most 63 lowercase letters, digits, dots, underscores and hyphens", name)
-	case len(levels) == 0 || slices.ContainsFunc(levels, func(grant Grant) bool { return grant.Level == rights.None }):
-		return made, invalid("a token needs a level in at least one group, as in `troupe token create --deployer=/shop`")
+	if len(levels) == 0 || slices.ContainsFunc(levels, func(grant Grant) bool { return grant.Level == rights.None }) {
+		return Credential{}, invalid("a token needs a level in at least one group, as in `troupe token create --deployer=/shop`")
 	}
-	digest := sha256.Sum256([]byte(made.Secret))
-	token := &local.AccessToken{Digest: digest[:], Created: time.Now().Unix(), Creator: Name(r)}
+	token := &local.AccessToken{}
 	if validity > 0 {
 		token.Expires = time.Now().Add(validity).Unix()
 	}
+	return g.addToken(r, store, name, token, levels)
+}
+
+// addToken gives a token its secret, and stores it.
+func (g *Guard) addToken(r *http.Request, store *Store, name string, token *local.AccessToken, levels []Grant) (Credential, error) {
+	made := Credential{Principal: tokenPrefix + name, Secret: secretPrefix + strings.ToLower(rand.Text())}
+	if !tokenName().MatchString(name) {
+		return made, invalid("invalid name %q: expected at most 63 lowercase letters, digits, dots, underscores and hyphens", name)
+	}
+	digest := sha256.Sum256([]byte(made.Secret))
+	token.Digest, token.Created, token.Creator = digest[:], time.Now().Unix(), Name(r)
 	return made, g.edit(r, store, false, func(e *editor) error {
+		if err := e.caller.Require(rights.Admin, "/"); err != nil && token.Metrics {
+			return forbidden(err)
+		}
 		exists := e.grantees[made.Principal] != nil
 		e.grantees[made.Principal] = &local.Grantee{Principal: made.Principal, Token: token}
 		for _, grant := range levels {

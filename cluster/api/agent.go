@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/files"
 	"github.com/troupe-project/troupe/cluster/api/internal/executor"
 	"github.com/troupe-project/troupe/cluster/api/internal/historyapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/scrape"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/volumearchive"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
@@ -288,7 +289,7 @@ func (a *Agent) endpoints() endpoints {
 	taskUsage := access.Rule{Realm: access.ReadOnly, Needs: containers.Needs, Path: "/monitor/statistics", Groups: true, Within: []rights.Action{
 		rights.ViewContainer, rights.ViewFramework, rights.ViewExecutor, rights.ViewTask,
 	}}
-	usageMetrics := taskUsage
+	usageMetrics := taskUsage.ForMetrics()
 	usageMetrics.Path = "/metrics/snapshot"
 	inside := access.Within(rights.LaunchNestedSession, rights.LaunchSessionUnder).In(access.ReadWrite).ByGroup()
 	all.apart = append(all.apart, endpoint{
@@ -310,6 +311,7 @@ func (a *Agent) endpoints() endpoints {
 		{history.SamplesPath, historyapi.Rule, "The samples of the agent and the load balancer of this host, in protobuf, for the master's /history.",
 			historyapi.ServeSamples(a.config.WorkDir, a.config.BalancerDir)},
 		{tasklogs.Path, access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, a.taskLogs},
+		{requestLogPath, access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(), requestLogHelp, a.requestLog},
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
@@ -327,9 +329,13 @@ func (a *Agent) endpoints() endpoints {
 			"Ports of the troupe-* services on this host, which containers can't publish.", a.servicePorts},
 		{"/containerizer/debug", access.ByPath("").In(access.ReadOnly), "Pending operations of the containerizer.", get(a.pending)},
 	}...)
+	relay := scrape.Relay{View: a.view, BalancerDir: a.config.BalancerDir}
+	relay.Containers, _ = a.config.Containers.(operator.ContainerAccess)
 	all.shared = append(all.shared, endpoint{
-		"/metrics/tasks", usageMetrics, "Resource usage of the tasks on this agent for Prometheus, with the names of cAdvisor.",
-		a.usage.Prometheus().ServeHTTP})
+		scrape.TasksPath, usageMetrics, "Resource usage of the tasks on this agent for Prometheus, with the names of cAdvisor.",
+		a.usage.Prometheus().ServeHTTP}, endpoint{
+		scrape.BalancerPath, metricsRule, "Metrics of the load balancer on this host for Prometheus; empty without one.", relay.ServeBalancer}, endpoint{
+		scrape.AppPath, usageMetrics, "Metrics that an instance of an app with the label TROUPE_METRICS serves: framework_id=ID&task_id=ID.", relay.ServeApp})
 	return all
 }
 

@@ -250,6 +250,9 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	if len(who.Groups) > 0 {
 		body = state.Texts(body, "groups", who.Groups, func(name string) string { return name })
 	}
+	if who.ReadsMetrics() {
+		body = append(body, `,"metrics":true`...)
+	}
 	if who.ReadOnly {
 		body = append(body, `,"read_only":true`...)
 	}

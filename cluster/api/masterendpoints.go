@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/historyapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/scrape"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/nodekey"
@@ -30,6 +31,8 @@ func (m *Master) endpoints() endpoints {
 	// framework's own principal can read its data. Other principals must be allowed to view and control all frameworks.
 	stored := access.Needs(append([]rights.Action{rights.RegisterFramework, rights.RunTask, rights.TeardownFramework}, access.Cluster...)...)
 	all := m.commonEndpoints(access.Rule{Realm: access.ReadOnly, Needs: access.Files[1:]})
+	targets := metricsRule
+	targets.Within = []rights.Action{rights.ViewFramework, rights.ViewTask}
 	all.permissions, all.ready = m.permissions(), m.ready
 	all.apart = append(all.apart, []endpoint{
 		{"/api/v1/scheduler", access.Rule{Realm: access.Scheduler, Forwards: true}.ByGroup(), "The v1 scheduler API: SUBSCRIBE opens a stream of events, other calls change something.",
@@ -136,12 +139,14 @@ func (m *Master) endpoints() endpoints {
 		{"/agent-files", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(),
 			"/agent-files/{browse,read,download}: forwards requests to /files/… of the agent with agent=ID.", m.agentFiles},
 		{"/task-logs", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, m.taskLogs},
+		{requestLogPath, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(), requestLogHelp, m.requestLog},
 		{"/task-usage", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), taskUsageHelp, m.taskUsage},
 		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), usageHistoryHelp, m.usageHistory},
 		{diskUsagePath, hostUsageRule, "The used and total bytes of the agents' file systems. agent_id=ID selects agents; at most 200.", m.diskUsage},
 		{hostUsagePath, hostUsageRule, "The used and total CPUs and memory of each host, and their sums in the last hour. agent_id=ID selects agents; at most 200.", m.hostUsage},
 		{history.Path, historyapi.Rule, "Usage, traffic and events of up to a week: app=ID, group=ID, job=NAME or host=NAME, since=SECONDS and until=SECONDS.",
 			when(m.ready, m.history.ServeHTTP)},
+		{scrape.TargetsPath, targets, "The masters, agents, load balancers and instances with metrics, for the HTTP discovery of Prometheus.", m.scrapeTargets},
 		// Services, such as Marathon, and the login of the web UI.
 		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
 			"The services of --service_principals, and below /services/NAME/ the API of each.", when(m.leads, m.services.ServeHTTP)},
@@ -156,7 +161,7 @@ func (m *Master) endpoints() endpoints {
 		{"/access", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The grants in the caller's groups. POST changes some: a list with principal, level and group. The level none revokes a grant.", m.grants.ServeGrants},
 		{"/tokens", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The tokens of the groups that the caller administers. POST creates one: name, grants and validity in seconds. DELETE /tokens/NAME revokes it.", m.grants.ServeTokens},
+			"The tokens of the groups that the caller administers. POST creates one: name, and either grants and validity in seconds or metrics=true. DELETE /tokens/NAME revokes it.", m.grants.ServeTokens},
 		{access.RevocationsPath, access.Rule{Realm: access.ReadOnly, Identify: true},
 			"The revocations of tokens and grants that this master has recorded, which a restore doesn't undo. POST is only for other masters.", m.revocations},
 		{"/rights", access.Rule{Realm: access.ReadOnly, Identify: true, Anybody: true}, "The caller's principal, and the actions that the ACLs allow it for at least some objects.",

@@ -235,15 +235,21 @@ func (m *Master) addresses(ctx context.Context) []string {
 	if leader := m.view.Self().GetLeader(); leader != nil {
 		addresses = append(addresses, net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort()))))
 	}
+	return slices.Compact(slices.Sorted(slices.Values(append(addresses, m.members(ctx)...))))
+}
+
+// members returns the host:port of each master in the quorum or in ZooKeeper.
+func (m *Master) members(ctx context.Context) (addresses []string) {
 	if m.config.Members != nil {
-		addresses = append(addresses, m.config.Members()...)
-	} else if m.config.Masters != nil {
+		return m.config.Members()
+	}
+	if m.config.Masters != nil {
 		shown, _ := m.config.Masters(ctx) // Without ZooKeeper, no other master can be elected.
 		for _, member := range shown.GetMembers() {
 			addresses = append(addresses, member.Address)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(addresses)))
+	return addresses
 }
 
 // OtherLeader returns the host:port of the leading master, or "" if there is none or this master leads.

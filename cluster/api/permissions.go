@@ -59,6 +59,7 @@ func (m *Master) permissions() []permission {
 		{"POST", images.PrunePath, m.authenticated(inImageStore)},
 		{"GET", images.PlatformPath, filtered},
 		{"GET", diskUsagePath, filtered},
+		{"GET", requestLogPath, mayReadRequests},
 		{"GET", hostUsagePath, filtered},
 		{"GET", "/network/state", filtered},
 		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
@@ -72,6 +73,7 @@ func (a *Agent) permissions() []permission {
 	return []permission{
 		{"GET PUT", "/volume-archive", a.archives.Authorize},
 		{"GET", diskUsagePath, filtered},
+		{"GET", requestLogPath, mayReadRequests},
 		{"GET", hostUsagePath, filtered},
 		{"GET", routing.ServicePortsPath, filtered},
 		{"GET", "/image-volumes", levelIn(rights.Viewer, groupOfImage)},

@@ -58,6 +58,9 @@ func (c *common) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.watch.Serve(w, r, handler)
 }
 
+// metricsRule is for the endpoints of Prometheus that contain data of all groups.
+var metricsRule = access.ByPath("/metrics/snapshot").In(access.ReadOnly).ForMetrics()
+
 // commonEndpoints returns the endpoints that master and agent have in common. files is the rule for reading files.
 func (c *common) commonEndpoints(files access.Rule) endpoints {
 	return endpoints{
@@ -72,7 +75,7 @@ func (c *common) commonEndpoints(files access.Rule) endpoints {
 		shared: []endpoint{ // as in libprocess
 			{"/version", access.Rule{}, "Version and build of the daemon.", get(func() []byte { return state.AppendVersion(nil, c.build) })},
 			{"/metrics/snapshot", access.ByPath("").In(access.ReadOnly), "All metrics with the names of Mesos.", c.snapshot},
-			{"/metrics", access.ByPath("/metrics/snapshot").In(access.ReadOnly), "All metrics for Prometheus.", c.prometheus.ServeHTTP},
+			{"/metrics", metricsRule, "All metrics for Prometheus.", c.prometheus.ServeHTTP},
 			{"/system/stats.json", access.Rule{}, "Load, CPUs and memory of the host.", get(func() []byte { return metrics.ReadSystem().JSON() })},
 			{"/files/browse", files, "The files in a directory: path=PATH.", c.files.Browse},
 			{"/files/read", files, "A part of a file: path=PATH, offset=BYTES, length=BYTES. cursor=CURSOR continues after a previous part, across rotated files.",

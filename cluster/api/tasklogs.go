@@ -27,7 +27,7 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-const taskLogsHelp = "Searches the output of running and finished tasks: app=ID, group=ID, job=NAME or task=ID, and optionally since=SECONDS, until=SECONDS, grep=REGEXP and last=LINES."
+const taskLogsHelp = "Searches the output of running and finished tasks: app=ID, group=ID, job=NAME or task=ID, and optionally since=SECONDS, until=SECONDS, grep=REGEXP and last=LINES. At a master, host=NAME selects one host."
 
 // taskLogs searches the output on the agent's disk. With list=true, it only lists the tasks.
 func (a *Agent) taskLogs(w http.ResponseWriter, r *http.Request) {
@@ -168,7 +168,7 @@ func (m *Master) taskLogs(w http.ResponseWriter, r *http.Request) {
 	}
 	limit := min(cmp.Or(query.Last, defaultLogLines), maxLogLines)
 	query.Last = limit + 1 // One more line shows that there are earlier ones.
-	found := tasklogs.Find(r.Context(), m.logHosts(), m.getLogs(r), query)
+	found := tasklogs.Find(r.Context(), m.selectedHosts(r), m.getLogs(r), query)
 	// An agent can have fewer restrictions than the master.
 	found.Tasks = slices.DeleteFunc(found.Tasks, func(t *tasklogs.Task) bool {
 		return !access.Rights(r).MayFor(rights.AccessSandbox, rights.Owner{User: t.User, Group: t.Group})

@@ -125,6 +125,8 @@ type outcome struct {
 	status                 int // 0: there is no response yet
 	bytes                  int64
 	app, version, instance string
+	// waited is the time until the response has begun.
+	waited time.Duration
 	// failure is the reason why the response of the instance is missing or incomplete.
 	failure string
 	// complete is false if the response was cut off.
@@ -137,7 +139,9 @@ type outcome struct {
 // WriteHeader implements http.ResponseWriter.
 func (o *outcome) WriteHeader(status int) {
 	if status >= http.StatusOK {
-		o.status = status
+		if o.status = status; o.waited == 0 {
+			o.waited = time.Since(o.began)
+		}
 	}
 	o.ResponseWriter.WriteHeader(status)
 }
@@ -152,23 +156,24 @@ func (o *outcome) Write(data []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (o *outcome) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
-// add logs a request. It omits the user and the header Referer, which can contain credentials and queries.
-func (l *accessLog) add(r *http.Request, o *outcome) {
-	line := l.begin(o)
-	line.Str("method", r.Method).Str("scheme", o.client.scheme()).Str("host", domainOf(r.Host)).Str("path", sentPath(r.URL))
-	addOptional(line, "query", withoutValues(r.URL.RawQuery))
-	addOptional(line, "user_agent", r.UserAgent())
-	o.send(line.Str("protocol", r.Proto))
+// logRequest writes the line for a request, with at most limit bytes of each of its texts. It omits the user and the header Referer,
+// which can contain credentials and queries.
+func (o *outcome) logRequest(to *zerolog.Logger, r *http.Request, limit int) {
+	line, cut := o.begin(to), func(text string) string { return text[:min(len(text), limit)] }
+	line.Str("method", cut(r.Method)).Str("scheme", o.client.scheme()).Str("host", cut(domainOf(r.Host))).Str("path", cut(sentPath(r.URL)))
+	addOptional(line, "query", cut(withoutValues(r.URL.RawQuery)))
+	addOptional(line, "user_agent", cut(r.UserAgent()))
+	o.send(line.Str("protocol", r.Proto).Float64("wait_ms", float64(o.waited.Microseconds())/1000))
 }
 
 // addConnection logs a connection at a TCP port.
 func (l *accessLog) addConnection(port int32, o *outcome) {
-	o.send(l.begin(o).Int32("port", port).Str("protocol", "TCP"))
+	o.send(o.begin(&l.lines).Int32("port", port).Str("protocol", "TCP"))
 }
 
-func (l *accessLog) begin(o *outcome) *zerolog.Event {
+func (o *outcome) begin(to *zerolog.Logger) *zerolog.Event {
 	var began [len(logTimeFormat)]byte
-	return l.lines.Log().Bytes("time", o.began.UTC().AppendFormat(began[:0], logTimeFormat)).Str("client", o.client.String())
+	return to.Log().Bytes("time", o.began.UTC().AppendFormat(began[:0], logTimeFormat)).Str("client", o.client.String())
 }
 
 // send completes a line of the access log.

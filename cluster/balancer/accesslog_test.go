@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/cluster/internal/requestlog"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -73,6 +75,43 @@ func TestReasonsOfFailuresAreLogged(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A request is kept if it fails or its response begins late, but not if the response only takes long or the app refuses it.
+func TestFailedAndSlowRequestsAreKept(t *testing.T) {
+	hosttest.Long(t)
+	var dir string
+	f := serve(t, func(s *Server) { dir = s.Feed.Dir }, instance(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/missing":
+			w.WriteHeader(http.StatusNotFound)
+		case "/stream":
+			w.(http.Flusher).Flush()
+			fallthrough
+		case "/late":
+			<-time.After(slowWait + 10*time.Millisecond)
+		default:
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	}))
+	long := "/" + strings.Repeat("a", 2*maxKeptText)
+	for _, path := range []string{"/missing", "/stream", "/late", long} {
+		answer(f.client(1).Get("http://shop.localhost" + path))
+	}
+	hosttest.Eventually(t, "the requests are kept", func() error {
+		found, _, err := requestlog.Read(dir, requestlog.Query{
+			Selects: func(app string) bool { return app == "/shop" }, Matches: func([]byte) bool { return true }, Until: time.Now(), Last: 10,
+		})
+		var lines []struct {
+			Path   string
+			Status int
+		}
+		json.Unmarshal(must(json.Marshal(found)), &lines)
+		if got, want := fmt.Sprint(lines), "[{/late 200} {"+long[:maxKeptText]+" 500}]"; got != want {
+			return fmt.Errorf("got %s, %v", got, err)
+		}
+		return nil
+	})
 }
 
 func TestUnwritableAccessLog(t *testing.T) {

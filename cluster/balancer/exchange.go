@@ -140,7 +140,8 @@ func (x *exchange) send() (*http.Response, error) {
 			if !promisesBody(response) {
 				x.observer().add(sent.Add(waited), resultOf(response.StatusCode))
 			}
-			x.app.count(response.StatusCode, sent.Sub(x.began)+waited)
+			x.waited = sent.Sub(x.began) + waited
+			x.app.count(response.StatusCode, x.waited)
 			return response, nil
 		}
 		x.disconnect()

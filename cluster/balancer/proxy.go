@@ -24,6 +24,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/cluster/internal/requestlog"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -42,7 +43,8 @@ type Proxy struct {
 	// users returns the users in a secret; nil if it is unknown.
 	users     func(secret string) *users
 	verifier  *verifier
-	accessLog *accessLog // nil: there is none
+	accessLog *accessLog      // nil: there is none
+	kept      *requestlog.Log // nil without a Server
 	stall     time.Duration
 	loss      time.Duration
 	patience  patience
@@ -208,9 +210,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ProtoMajor > 1 {
 		r.Context().Value(connectionKey{}).(*clientConnection).isMultiplexed.Store(true)
 	}
-	if p.accessLog != nil {
-		defer p.accessLog.add(r, o)
-	}
+	defer p.record(r, o)
 	p.route(o, r)
 	o.complete = true // An aborted response panics.
 	o.discardUpload(r)

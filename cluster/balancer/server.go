@@ -79,6 +79,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { p.closeSilent(following) })
 	background.Go(func() { samples.Recorder{WorkDir: s.Feed.Dir, Measure: p.takeSample, Log: s.Log}.Run(following) })
 	open := make(chan struct{})
+	s.serveAgent(following, &background, statsHandler(p, open))
 	if s.Stats != nil {
 		stats := &http.Server{Handler: statsHandler(p, open), ReadHeaderTimeout: headerTimeout, WriteTimeout: stallTimeout, IdleTimeout: idleTimeout}
 		if s.ProtectStats != nil {

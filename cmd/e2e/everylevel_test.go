@@ -44,14 +44,16 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{everybody, everybody}:           "/session /login-code /rights",
 		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /host-records /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /host-usage /history /services /terminal /task-file /network/state /network/explain /network/ports /quota /weights",
 		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /framework-actors /instances /node-proof",
+		{groupDeployers, groupViewers}:   "/request-log", // Other methods are refused as such.
 		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
 		{groupViewers, groupDeployers}:   "/secrets /snapshots /v2 /images /prune-images",
 		{groupViewers, rootAdmins}:       "/secrets-key",
-		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
+		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot /scrape-targets",
 	},
 	access.AgentEndpoints: {
-		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /host-usage /samples /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest /service-ports",
-		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
+		{groupViewers, groupViewers}:   "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /host-usage /samples /metrics/tasks /metrics/app /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest /service-ports",
+		{rootViewers, rootViewers}:     "/metrics /metrics/snapshot /metrics/balancer",
+		{groupDeployers, groupViewers}: "/request-log", // Other methods are refused as such.
 	},
 	access.MasterCalls: {
 		{groupViewers, groupViewers}: "GET_HEALTH GET_VERSION GET_MASTER GET_STATE GET_AGENTS GET_FRAMEWORKS GET_EXECUTORS GET_TASKS GET_ROLES GET_QUOTA GET_WEIGHTS",

@@ -36,6 +36,14 @@ func (c containers) Dial(ctx context.Context, id *mesos.ContainerID, port uint16
 	return in.Dial(ctx, port)
 }
 
+func (c containers) SharesNetwork(ctx context.Context, id *mesos.ContainerID) (bool, error) {
+	in, err := c.inside(ctx, id, "")
+	if err != nil {
+		return false, err
+	}
+	return in.SharesNetwork()
+}
+
 func (c containers) OpenFile(id *mesos.ContainerID, sandbox, path string) (*os.File, error) {
 	in, err := c.inside(context.Background(), id, sandbox)
 	if err != nil {

@@ -71,8 +71,7 @@ func (c Container) Dial(ctx context.Context, port uint16) (connection net.Conn, 
 		return nil, err
 	}
 	defer process.close()
-	const own = "/proc/self/ns/net"
-	if same, err := isSame(process.path("ns/net"), own); err != nil {
+	if same, err := isSame(process.path("ns/net"), ownNetwork); err != nil {
 		return nil, err
 	} else if same {
 		err = connect()
@@ -80,6 +79,13 @@ func (c Container) Dial(ctx context.Context, port uint16) (connection net.Conn, 
 	}
 	err = host.RunInNetwork(process.path("ns/net"), connect)
 	return connection, err
+}
+
+const ownNetwork = "/proc/self/ns/net"
+
+// SharesNetwork reports whether the container is in the network namespace of this process.
+func (c Container) SharesNetwork() (bool, error) {
+	return isSame(fmt.Sprintf("/proc/%d/ns/net", c.PID), ownNetwork)
 }
 
 func isSame(a, b string) (bool, error) {

@@ -61,6 +61,8 @@ type Containers interface {
 type ContainerAccess interface {
 	// Dial connects to a port in the network of a container.
 	Dial(ctx context.Context, id *mesos.ContainerID, port uint16) (net.Conn, error)
+	// SharesNetwork reports whether that network is the host's.
+	SharesNetwork(ctx context.Context, id *mesos.ContainerID) (bool, error)
 	// OpenFile and WriteFile access a file in a container with the permissions of its user. Relative paths refer to the
 	// container's sandbox. The parameter sandbox is that of its executor on the host. If the path of a written file is a
 	// directory, the file gets the name there.

@@ -10,7 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // quotaPeriod is the period of CPU limits in microseconds.
@@ -103,6 +105,10 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 func (r *reading) labels() []string {
 	task := r.tasks[0]
 	name, app := task.Task.GetTaskId().GetValue(), task.App()
+	// A deployer's framework chooses its IDs and names, and must not add series to the apps and jobs of others.
+	if group := secrets.FrameworkGroup(task.Framework); group != "" && !appid.Inside(app, group) {
+		app = group + "/" + strings.TrimPrefix(app, "/")
+	}
 	if len(r.tasks) > 1 {
 		name = task.Executor.Executor.GetExecutorId().GetValue()
 	}

@@ -46,7 +46,7 @@ var topics = []topic{
 	{"debugging", "Inspect single tasks, their files, and the daemons", []section{
 		{"Tasks", "tasks ps execute attach kill events"},
 		{"Files of tasks", "cp files cat tail"},
-		{"Running daemons", "flags log-level"},
+		{"Running daemons", "flags log-level scrape-config"},
 	}},
 	{"hosts", "Manage hosts by hand, and restore a cluster", []section{
 		{"Hosts by hand", "agents drain deactivate reactivate masters invite join revoke cert config forget"},

@@ -173,6 +173,8 @@ func (s *Server) createToken(w http.ResponseWriter, r *http.Request) {
 		Grants []access.Grant
 		// Validity is in seconds; 0: the token doesn't expire.
 		Validity uint32
+		// Metrics asks for a token that only reads metrics.
+		Metrics bool
 	}
 	if !s.readChange(w, r, &asked) {
 		return
@@ -181,7 +183,18 @@ func (s *Server) createToken(w http.ResponseWriter, r *http.Request) {
 		grant.Principal = "token:" + asked.Name
 		return describeGrant(grant)
 	})...)
-	credential, err := s.Access.CreateToken(r, s.Store, asked.Name, asked.Grants, time.Duration(asked.Validity)*time.Second)
+	var credential access.Credential
+	var err error
+	switch {
+	case !asked.Metrics:
+		credential, err = s.Access.CreateToken(r, s.Store, asked.Name, asked.Grants, time.Duration(asked.Validity)*time.Second)
+	case len(asked.Grants) > 0 || asked.Validity > 0:
+		web.BadRequest("A token with 'metrics' can't have 'grants' or 'validity'").Send(w)
+		return
+	default:
+		access.Note(r, "token:"+asked.Name+" metrics")
+		credential, err = s.Access.CreateMetricsToken(r, s.Store, asked.Name)
+	}
 	if err != nil {
 		sendChangeError(w, err)
 		return

@@ -37,6 +37,7 @@ func (s *Server) tokensOf(r *http.Request, grantees []*local.Grantee) []access.T
 			_, name, _ := strings.Cut(one.Principal, ":")
 			tokens = append(tokens, access.TokenInfo{
 				Name: name, Grants: visibleGrants(who, one), Created: token.Created, Expires: token.Expires, Creator: token.Creator,
+				Metrics: token.Metrics,
 			})
 		}
 	}

@@ -62,6 +62,8 @@ var allowed = map[string]string{
 
 	// Tasks, programs on the same host, and systems outside the cluster.
 	"cluster/api/metrics/prometheus.go":                   "sends metrics to Graphite",
+	"cluster/api/internal/scrape/relay.go":                "passes on the metrics of tasks and of the load balancer",
+	"cluster/internal/lbsocket/lbsocket.go":               "connects an agent to the load balancer on its host",
 	"cluster/haproxy/worker.go":                           "controls HAProxy",
 	"cluster/certificates/check.go":                       "checks that a domain leads to a load balancer",
 	"cluster/notify/mail.go":                              "sends mail",

@@ -89,6 +89,7 @@ var allowed = map[string]string{
 	// Logs and diagnostics.
 	"actors/trace/folder.go":                            "recordings",
 	"cluster/balancer/accesslog.go":                     "the access log",
+	"cluster/internal/requestlog/requestlog.go":         "failed and slow requests",
 	"cluster/internal/samples/store.go":                 "samples of usage and traffic",
 	"cmd/node/hostproblems.go":                          "the times of recent starts",
 	"cmd/node/secrettimes.go":                           "the times of the secrets that launches have received",

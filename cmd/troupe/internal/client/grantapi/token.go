@@ -70,6 +70,12 @@ func CreateToken(ctx context.Context, leader cli.Endpoint, name string, grants [
 	return made, err
 }
 
+// CreateMetricsToken returns the credential of a new token that only reads metrics.
+func CreateMetricsToken(ctx context.Context, leader cli.Endpoint, name string) (token access.Credential, err error) {
+	err = post(ctx, leader, "/tokens", map[string]any{"name": name, "metrics": true}, &token)
+	return token, err
+}
+
 // ListTokens returns the tokens of the groups that the caller administers.
 func ListTokens(ctx context.Context, leader cli.Endpoint) ([]access.TokenInfo, error) {
 	var answer struct{ Tokens []access.TokenInfo }

@@ -24,11 +24,15 @@ For an app without instances or a release step, print the output of its last ins
 With --since, --until or --grep, search all instances whose output is still on a host, also finished ones and those of deleted apps. A group
 includes its jobs. Lines are printed in the order of time. If a host doesn't respond, the command names it and exits with status 1.
 
+With --requests, print the requests that have failed with a status of 500 or more, or have waited for over a second at a load balancer.
+This requires the level deployer.
+
 --marathon is the address of the app's Marathon, and --master that of the cluster, whose agents have the files. --credential is for the
 cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its address.`,
 		Example: `  troupe app logs web --lines=10
   troupe app logs web --follow
   troupe app logs shop/web --since=1d --grep=ERROR
+  troupe app logs shop/web --requests --since=12h
   troupe app logs --group shop --follow`,
 		Args: cli.Arguments(1, 2, "an app id"),
 	})
@@ -36,8 +40,16 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 	way := apps.ClientOf(apps.MarathonService.DefineAddress(set)) // --credential is the cluster's.
 	logs := taskoutput.DefineLogs(command)
 	isGroup := defineGroup(command, "print the output of all apps of the group with this ID")
+	requests := set.Bool("requests", false, "print the failed and slow requests instead of the output")
 	way.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		switch {
+		case *requests && len(args) > 1:
+			return cli.UsageError{Err: errors.New("--requests and a task can't be used together")}
+		case *requests:
+			return printRequests(command, leader, args[0], *isGroup, func() error {
+				_, err := apps.ReadMembers(command.Context(), way.API, args[0], *isGroup)
+				return err
+			})
 		case len(args) == 1:
 			return way.PrintLogs(command, leader, logs, args[0], *isGroup)
 		case *isGroup:

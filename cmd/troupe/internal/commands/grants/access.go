@@ -1,4 +1,4 @@
-// Package grants contains the commands `troupe access` and `troupe token`.
+// Package grants contains the commands `troupe access`, `troupe token` and `troupe scrape-config`.
 package grants
 
 import (
@@ -22,7 +22,9 @@ import (
 )
 
 // Commands returns the commands of this package.
-func Commands() []*cobra.Command { return []*cobra.Command{newAccessCommand(), newTokenCommand()} }
+func Commands() []*cobra.Command {
+	return []*cobra.Command{newAccessCommand(), newTokenCommand(), newScrapeConfigCommand()}
+}
 
 func newAccessCommand() *cobra.Command {
 	command := &cobra.Command{

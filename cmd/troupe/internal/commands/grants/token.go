@@ -77,6 +77,9 @@ func newTokenListCommand() *cobra.Command {
 			{Name: "EXPIRES", Text: expiry},
 			{Name: "GRANTS", Text: func(token access.TokenInfo) string {
 				var all []string
+				if token.Metrics {
+					all = append(all, "metrics")
+				}
 				for _, grant := range token.Grants {
 					all = append(all, grant.Level.String()+"="+grant.Group+asUser(grant))
 				}
