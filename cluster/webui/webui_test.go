@@ -126,7 +126,7 @@ func TestMarathon(t *testing.T) {
 	}
 }
 
-// TestFilesAreSmall checks that all pages together are smaller than 451 KB, without the libraries, which are
+// TestFilesAreSmall checks that all pages together are smaller than 466 KB, without the libraries, which are
 // loaded only for terminals and charts.
 func TestFilesAreSmall(t *testing.T) {
 	sum := int64(0)
@@ -143,7 +143,7 @@ func TestFilesAreSmall(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || sum == 0 || sum > 451_000 {
+	if err != nil || sum == 0 || sum > 466_000 {
 		t.Errorf("%d bytes, %v", sum, err)
 	}
 }

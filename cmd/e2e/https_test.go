@@ -668,8 +668,9 @@ func TestLocalDomain(t *testing.T) {
 		t.Errorf("the page links to %s, want %s", link, address)
 	}
 	b.await("the page begins with the state and the address", fmt.Sprintf(`/1 of 1 running.*Address%s/s.test(document.querySelector('.title + .lead').textContent)`, strings.ReplaceAll(address, "/", `\/`)))
-	b.awaitText("Requests per second", "0 in all (0%)", "for 95% of requests")
-	b.await("the traffic is charted", "document.querySelectorAll('.traffic canvas').length === 3")
+	b.click("View the history")
+	b.awaitText("Requests per second", "in all, 0 errors", "95% of requests")
+	b.await("the charts are drawn", chartsAreDrawn)
 }
 
 // The proxy reaches instances on the network troupe at a port that the host doesn't publish.

@@ -126,14 +126,10 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	b.click("broken")
 	b.awaitText("Last failure", "Command exited with status 3 stdout stderr\n<i>no configuration")
 	b.visit("#/apps/web")
-	b.awaitText("Usage in the last hour", "of 32 MB requested", "of 0.1 requested", "1 instance exited")
-	eventually(t, "both charts are drawn, with a deployment and a restart", func() error {
-		got := b.eval(`[...document.querySelectorAll('time-plot:has(canvas)')].map(({dataset}) => {
-			const {deployments, restarts} = JSON.parse(dataset.chart);
-			return [dataset.key, deployments.length, restarts.length];
-		}).join()`)
-		return errorUnless(got == "Memory,1,1,CPUs,1,1", "charts", got)
-	})
+	b.awaitText("History", "peak, 32 MB requested", "peak, 0.1 requested")
+	b.await("the charts are drawn", chartsAreDrawn)
+	b.press("Select all")
+	b.awaitText("deployment of /web", "exited with status 1")
 	b.fits("app-usage", os.Getenv("PICTURES"))
 
 	// Marathon decides when a failure is over, whatever the browser's clock shows. The logs show all tasks, because the instance was replaced.

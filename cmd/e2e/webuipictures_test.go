@@ -109,7 +109,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"marathon-deployments", marathon.address + "/#/deployments", "Running deployments 1"},
 		// These show usage, which is first measured after some seconds.
 		{"apps", master.address + "/#/apps", "of 192 MB"},
-		{"app", master.address + "/#/apps/shop/web", "Usage in the last hour"},
+		{"app", master.address + "/#/apps/shop/web", "requested"},
 	}
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address}, nil)
 	b.awaitText("Apps", "Jobs", "Run a command")

@@ -2,9 +2,10 @@
 
 import {deactivate, drain, reactivate, removeLost, reserve, unreserve} from './actions.js';
 import {cluster, readAgent, readAgents} from './cluster.js';
-import {diskMeter} from './disks.js';
+import {diskMeter, readDisks} from './disks.js';
 import {h} from './dom.js';
 import {ago, amounts, portsText, stateName} from './format.js';
+import {historySection} from './history.js';
 import {loadCharts, loads, percentage, readLoad} from './load.js';
 import {badge, button, facts, heading, link, meters, resourceColumns, shareColumns, to} from './parts.js';
 import {read} from './request.js';
@@ -95,10 +96,11 @@ export function oneAgent(id) {
   /** @type {any} */
   let more;
   const reasons = why('agent', id);
+  const showHistory = historySection();
   return {
     title: 'Host', gradual: true,
     async read(changed) {
-      readLoad(id).then(changed);
+      readDisks(id).then(changed);
       [more] = await Promise.all([readAgent(id), reasons.read(), !cluster.agents.has(id) && readLostHosts()]);
     },
     show(changed) {
@@ -120,7 +122,7 @@ export function oneAgent(id) {
           !agent.drain && may('DRAIN_AGENT') && button('Drain…', () => drain(agent), true)),
         meters(agent.total, agent.used, agent.offered, diskMeter(agent.used.disk, id)),
         reasons.show(),
-        loadCharts(id),
+        showHistory({host: agent.hostname}, `${to('logs', 'group', '/')}?${new URLSearchParams({host: agent.hostname})}`, changed),
         ...tasks,
         reservations(agent, more?.reserved_resources_full ?? {}, changed),
         facts([

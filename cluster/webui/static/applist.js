@@ -4,6 +4,7 @@ import {destroyGroup, scaleGroup, startGroup} from './appforms.js';
 import {h} from './dom.js';
 import {domainsOf} from './domains.js';
 import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
+import {historySection} from './history.js';
 import {appStates, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {apart, badge, breakable, button, groupLogsLink, heading, link, missing, related} from './parts.js';
 import {groupJobs, noProject, readProject, revisionNotice, revisionTable} from './project.js';
@@ -121,6 +122,7 @@ export const appList = () => ({
 export function groupOf(id) {
   let project = noProject;
   let exists = false;
+  const showHistory = historySection();
   return {
     title: id,
     async read() {
@@ -131,7 +133,7 @@ export function groupOf(id) {
       heading(['Group ', id], undefined, groupLogsLink(id), mayIn('deployer', id) && [button('Start…', () => startGroup(id)), button('Scale…', () => scaleGroup(id)), button('Delete…', () => destroyGroup(id), true)]),
       h('div', null, revisionNotice(project)),
       appTable('Apps in the group', [...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), changed),
-      h('div', null, groupJobs(id, changed)), h('div', null, revisionTable(id, project, changed)),
+      h('div', null, groupJobs(id, changed)), showHistory({group: id}, `#/logs/group/${encodeURIComponent(id)}`, changed), h('div', null, revisionTable(id, project, changed)),
     ],
   };
 }

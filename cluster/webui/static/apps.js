@@ -12,6 +12,7 @@ import {h} from './dom.js';
 import {eventTable} from './events.js';
 import {address} from './files.js';
 import {ago, amounts, amountsText, measured, number, seconds, stateKind} from './format.js';
+import {historySection} from './history.js';
 import {instanceTable, memberTable, portLinks} from './instances.js';
 import {appPath, failingTask, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {badge, breakable, button, facts, heading, link, logsOf, missing, notice, ofCluster, outputLinks} from './parts.js';
@@ -23,8 +24,6 @@ import {isComputed} from './scaling.js';
 import {mayChange} from './rights.js';
 import {servicesOf} from './services.js';
 import {compare, table} from './table.js';
-import {trafficCharts} from './traffic.js';
-import {lastHour} from './usage.js';
 import {readVolumes, volumePage, volumeTable} from './volumes.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
@@ -134,7 +133,7 @@ function addressOf({tasks = [], members, primary}, domains, names) {
 /** @param {string} id @returns {Page} */
 export function oneApp(id) {
   let framework = servicesOf('marathon')[0]?.framework_id ?? '';
-  const used = lastHour(() => framework, taskName(id));
+  const showHistory = historySection();
   /** Lists of apps have only some of its reasons. @type {import('./reasons.js').Diagnosis|undefined} */
   let diagnosis;
   /** @type {History} */
@@ -153,19 +152,17 @@ export function oneApp(id) {
   let domains;
   /** @type {number[]|undefined} */
   let served;
-  /** @type {import('./traffic.js').Traffic|undefined} */
-  let traffic;
   /** @type {Record<string, string>|undefined} */
   let maskedEnv;
   return {
     title: id, gradual: true,
     async read(changed) {
-      const embeds = 'embed=state&embed=diagnosis&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes&embed=maskedEnv';
+      const embeds = 'embed=state&embed=diagnosis&embed=rollout&embed=domains&embed=names&embed=unusedVolumes&embed=maskedEnv';
       const [shown, info, history] = await Promise.all([
         read(`${appPath(id)}?${embeds}`), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`),
       ]).catch(ifAbsent([]));
       if (!shown) return; // The page says that the app doesn't exist.
-      const {names: found, domains: published, servedPorts, traffic: counted, unusedVolumes = [], ...app} = shown.app;
+      const {names: found, domains: published, servedPorts, unusedVolumes = [], ...app} = shown.app;
       maskedEnv = shown.maskedEnv;
       marathon.apps.set(id, app);
       diagnosis = app.diagnosis;
@@ -173,7 +170,7 @@ export function oneApp(id) {
       versions = history;
       unused = unusedVolumes.map((/** @type {string} */ text) => `Warning: ${text}.`).join(' ');
       rollout = app.rollout ?? {};
-      [names, domains, served, traffic] = [found, published, servedPorts, counted];
+      [names, domains, served] = [found, published, servedPorts];
       changed();
       ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(ifAbsent({runs: []}))); // The original Marathon has none.
       volumes = await readVolumes(app); // The agents measure them.
@@ -182,12 +179,11 @@ export function oneApp(id) {
         errors = await lastErrors(framework, last).catch(() => '');
         failed = last.taskId;
       }
-      await used.read();
     },
     show(changed) {
       const app = marathon.apps.get(id);
       if (!app) return missing('app', id, undefined, h('p', null, link('#/apps', 'View all apps')));
-      const [image, deployments] = [app.container?.docker?.image, versions.versions.map(Date.parse)];
+      const image = app.container?.docker?.image;
       const ofMembers = volumes.filter(({id, name, member}) => id === name && member !== undefined && member < (app.members ?? 0));
       const [reasons, changes] = [diagnosis?.reasons ?? [], changesOf(app, unused)];
       const failure = reasons.find(({code, taskId}) => code === 'failed' && taskId === app.lastTaskFailure?.taskId); // It has its own notice.
@@ -204,10 +200,9 @@ export function oneApp(id) {
         h('div', null, failures(app, framework, errors, failure && instructions(failure, changes)),
           reasonList(reasons.filter((reason) => reason !== failure), diagnosis?.summary, changes)),
         h('div', null, app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed)),
-        h('div', null, domains && traffic && trafficCharts(traffic, deployments)),
         app.members ? memberTable(app, framework, ofMembers, changed) : instanceTable(app, framework, changed),
         h('div', null, volumes.length > ofMembers.length && volumeTable('Volumes', volumes.filter((volume) => !ofMembers.includes(volume)), changed)),
-        h('div', null, used.show(deployments)),
+        showHistory({app: id}, logsOf(framework, taskName(id)), changed),
         h('section', {'aria-label': 'Configuration'}, h('h2', null, 'Configuration'), facts([
           ['Image', image && h('span', {title: image}, shortImage(image))],
           ['Resources per instance', amountsText({...amounts(), ...Object.fromEntries(measured.map(({name}) => [name, app[name] ?? 0]))})],

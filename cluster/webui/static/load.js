@@ -39,15 +39,18 @@ export const loads = [
 /** Returns the cell of a table. @param {number|undefined} share */
 export const percentage = (share) => share !== undefined && h('span', {class: 'share'}, `${number(100 * share, 0)}%`, bar(share));
 
-/** Returns the charts of the last hour for one agent or for all, if these were measured. @param {string[]} agents */
-export function loadCharts(...agents) {
-  if (found?.query !== selecting(agents) || found.samples.length === 0) return null;
+/** Returns the charts of the last hour for all hosts, if these were measured. */
+export function loadCharts() {
+  if (found?.query !== '' || found.samples.length === 0) return null;
   const {hosts, samples, interval} = found;
   const used = (/** @type {string} */ title, /** @type {'cpus'|'mem'} */ name) => {
     const [format, total] = [name === 'mem' ? bytes : number, /** @type {const} */ (`${name}_total`)];
     const sum = (/** @type {keyof Load} */ key) => format(Object.values(hosts).reduce((sum, host) => sum + host[key], 0), 1);
-    return meter(title, sum(name), ` of ${sum(total)} used`, chart(`${title} used`, {
-      unit: name === 'mem' ? 'bytes' : 'number', points: samples.map((one) => ({at: 1000 * one.time, value: one[name], limit: one[total]})), step: 1000 * interval, limit: 'total', low: true,
+    return meter(title, sum(name), ` of ${sum(total)} used`, chart(title, {
+      unit: name === 'mem' ? 'bytes' : 'number', times: samples.map(({time}) => time), interval, axis: true, series: [
+        {name: 'used', values: samples.map((one) => one[name]), color: 'link'},
+        {name: 'in all', values: samples.map((one) => one[total]), color: 'quiet', limit: true},
+      ],
     }));
   };
   return h('div', {class: 'meters', 'data-key': 'load'}, used('CPUs', 'cpus'), used('Memory', 'mem'));

@@ -2,7 +2,7 @@
 
 import {tasksNamed} from './cluster.js';
 import {h} from './dom.js';
-import {isOver, stateName} from './format.js';
+import {duration, isOver, stateName} from './format.js';
 import {levelSetting, setting} from './log.js';
 import {logSearch, mostLines} from './logsearch.js';
 import {colorOf, logTail} from './logtail.js';
@@ -14,6 +14,12 @@ import {hostOf} from './tasks.js';
 
 const periods = [['', 'Any time'], ['5', '5 minutes'], ['15', '15 minutes'], ['60', '1 hour'], ['360', '6 hours'], ['1440', '1 day'], ['10080', '1 week']];
 
+/** Includes the length of a range that was selected in a chart. */
+function periodOptions() {
+  const minutes = place().query.get('minutes') ?? '';
+  return periods.some(([value]) => value === minutes) ? periods : [...periods, [minutes, duration(60 * Number(minutes))]];
+}
+
 /** The settings in the address that require a search. */
 const filters = ['words', 'severity', 'minutes', 'until', 'last'];
 
@@ -22,7 +28,7 @@ const controls = (state, changed, tasks) => h('div', {class: 'heading'},
   setting('input', 'words', changed, {type: 'search', placeholder: 'Filter', 'aria-label': 'Filter lines', title: 'A regular expression; case is ignored'}),
   levelSetting(changed),
   tasks && setting('select', 'task', changed, {'aria-label': 'Task'}, [['', 'All tasks'], ...tasks]),
-  setting('select', 'minutes', changed, {'aria-label': 'Time'}, periods),
+  setting('select', 'minutes', changed, {'aria-label': 'Time'}, periodOptions()),
   h('label', {class: 'until'}, 'until ', setting('input', 'until', changed, {type: 'datetime-local', title: 'Empty: now'})),
   h('p', {class: 'empty', role: 'status'}, state));
 
@@ -54,10 +60,11 @@ function searches(scope, belongs) {
 
 /** @param {string} group @returns {Page} */
 export function logsOfGroup(group) {
-  const search = searches(() => ({group}), () => true);
+  const host = place().query.get('host');
+  const search = searches(() => ({group, ...host && {host}}), () => true);
   return {
     title: `Logs of ${group}`, leave: () => search.leave(),
-    show: (changed) => [heading(['Logs of ', link(to('group', group), group)]), search.show(changed)],
+    show: (changed) => [heading(['Logs of ', link(to('group', group), group), host && ` on ${host}`]), search.show(changed)],
   };
 }
 

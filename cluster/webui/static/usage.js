@@ -1,10 +1,7 @@
 // The actual resource usage of tasks, which only their agents know.
 
-import {chart, legend} from './chart.js';
-import {cluster, commonName, tasksNamed} from './cluster.js';
-import {h} from './dom.js';
-import {bytes, isOver, number, stateKind} from './format.js';
-import {meter} from './parts.js';
+import {cluster, commonName} from './cluster.js';
+import {bytes, isOver, number} from './format.js';
 import {read} from './request.js';
 
 /** Reads the usage of a task regularly. @param {string} framework @param {string} id */
@@ -58,54 +55,4 @@ export async function readMemory(framework) {
       memory.set(name, (memory.get(name) ?? 0) + mem[mem.length - 1]);
     }
   }
-}
-
-/**
- * Reads and shows what all tasks with the same name used in the last hour. Only the master's pages have this data.
- * @param {() => string} framework @param {string} name
- */
-export function lastHour(framework, name) {
-  /** In the format of /usage-history. @type {{interval: number, tasks: any[]}|undefined} */
-  let found;
-  let [asked, running] = [0, 0];
-  /** The times at which tasks ended by themselves, in milliseconds. @type {number[]} */
-  let exits = [];
-  return {
-    async read() {
-      const since = Date.now() / 1000 - 3600;
-      const tasks = tasksNamed(framework(), name).filter((task) => !isOver(task.state) || (task.time ?? 0) > since);
-      exits = tasks.filter((task) => stateKind(task.state) === 'bad' || task.state === 'TASK_FINISHED').map(({time}) => 1000 * (time ?? 0)).sort((a, b) => a - b);
-      running = tasks.filter((task) => !isOver(task.state)).length;
-      if (tasks.length === 0 || Date.now() - asked < 10_000) return;
-      asked = Date.now();
-      const ids = tasks.sort((a, b) => Number(isOver(a.state)) - Number(isOver(b.state)) || (b.time ?? 0) - (a.time ?? 0)).slice(0, mostTasks).map(({id}) => id);
-      found = await readSamples(framework(), ids);
-    },
-    /** @param {number[]} deployments their times, in milliseconds */
-    show(deployments) {
-      if (!found || found.tasks.length === 0) return null;
-      const step = found.interval * 1000;
-      /** @type {Map<number, number[]>} by time: the used and requested memory, and the same for CPUs */
-      const sums = new Map();
-      for (const {times, cpus, mem, cpus_requested, mem_requested} of found.tasks) {
-        for (const [i, time] of times.entries()) {
-          const at = Math.floor(time * 1000 / step) * step;
-          sums.set(at, [mem[i], mem_requested, cpus[i], cpus_requested].map((value, j) => value + (sums.get(at)?.[j] ?? 0)));
-        }
-      }
-      const rows = [...sums].sort(([a], [b]) => a - b);
-      if (rows.length > 1 && running > 1) rows.pop(); // Other agents may not have sent their sample yet.
-      const used = (/** @type {string} */ title, /** @type {number} */ column, /** @type {'bytes'|'number'} */ unit) => {
-        const points = rows.map(([at, sum]) => ({at, value: sum[column], limit: sum[column + 1]}));
-        const {value = 0, limit = 0} = running > 0 && points.at(-1) || {};
-        const format = unit === 'bytes' ? bytes : number;
-        return meter(title, format(value), limit > 0 && ` of ${format(limit)} requested`,
-          chart(title, {unit, points, step, limit: 'requested', deployments, restarts: exits.slice(-200)}));
-      };
-      return h('section', {'aria-label': 'Usage in the last hour', 'data-key': 'usage'},
-        h('div', {class: 'heading'}, h('h2', null, 'Usage in the last hour'),
-          exits.length > 0 && h('p', {class: 'empty'}, `${number(exits.length)} ${exits.length === 1 ? 'instance' : 'instances'} exited`), legend()),
-        h('div', {class: 'meters large'}, used('Memory', 0, 'bytes'), used('CPUs', 2, 'number')));
-    },
-  };
 }

@@ -5,8 +5,9 @@ import {withoutEscapes} from './ansi.js';
 import {columns} from './chart.js';
 import {severityOf} from './log.js';
 
-const samples = [10, 20, 100, 200, 210].map((seconds) => ({at: seconds * 1000, value: 1, limit: 2}));
-assert.deepEqual(columns(samples, 10_000).slice(0, 2), [[10, 20, 80, 90, 100, 180, 200, 210], [1, 1, null, 1, 1, null, 1, 1]]);
+const [times, values] = columns({times: [0, 60, 120, 600], interval: 60, series: [{values: [1, null, 2, 3]}]});
+assert.deepEqual(times.map(Math.round), [0, 60, 60, 120, 120, 180, 180, 600, 660, 660]);
+assert.deepEqual(values, [1, 1, null, null, 2, 2, null, 3, 3, null]);
 
 assert.equal(withoutEscapes('\x1b]0;title\x07\x1b[1;38;5;196ma\x1b(B\x1b[m\x1b[?25lb\x1b'), 'ab');
 
