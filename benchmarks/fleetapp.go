@@ -161,7 +161,8 @@ func (f *fleet) request(ctx context.Context, h *fleetHost, project string) (vers
 	return version, nil
 }
 
-// sendRequests sends requests for the updated projects to the balancers of hosts in turn. stop adds their times and failures to the results.
+// sendRequests sends requests for the updated projects to the balancers of hosts in turn. stop adds their times and failures to the
+// results.
 func (f *fleet) sendRequests(ctx context.Context, hosts []*fleetHost, mayFail bool) (stop func()) {
 	var (
 		requests           sync.WaitGroup

@@ -339,7 +339,8 @@ func (m *Master) allocate(ctx actors.Context, change *routing.Allocation, asker 
 // hostsPerWrite keeps an operation of the registrar well below the 1 MB that ZooKeeper accepts.
 const hostsPerWrite = 500
 
-// splitAllocation divides a large change. The removals precede a new range, and the hosts follow it, so the registry is valid after each part.
+// splitAllocation divides a large change. The removals precede a new range, and the hosts follow it, so the registry is valid after
+// each part.
 func splitAllocation(change *routing.Allocation) (parts []*routing.Allocation) {
 	if len(change.Hosts)+len(change.RemovedHosts) <= hostsPerWrite {
 		return []*routing.Allocation{change}

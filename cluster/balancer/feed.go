@@ -185,6 +185,7 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 // query returns the parameters that describe the state of the balancer; see FetchRoutes.
 func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	report, wait := &pb.FetchRoutes{Term: last.Term}, routesWait
+	ports := f.ports.Load() // If it is set, the following report has the TCP ports too.
 	to.Report(report)
 	for _, domain := range f.lacking() {
 		report.Lacking = append(report.Lacking, domain.Name)
@@ -224,7 +225,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	for _, port := range report.Balancer.GetOccupiedPorts() {
 		query.Add("occupied_port", strconv.Itoa(int(port)))
 	}
-	if ports := f.ports.Load(); ports != nil {
+	if ports != nil {
 		query.Set("http_port", strconv.Itoa(ports[0]))
 		query.Set("https_port", strconv.Itoa(ports[1]))
 	}

@@ -29,11 +29,13 @@ func WriteAgent(workDir string, apps []string) error {
 		}
 		sample := &history.Sample{Host: usage(load, 4, 4)}
 		for _, app := range apps {
-			sample.Workloads = append(sample.Workloads, &history.Workload{Name: app, Group: path.Dir(app), Usage: usage(load/10, 0.25, 0.2)})
+			sample.Workloads = append(sample.Workloads,
+				&history.Workload{Name: app, Group: path.Dir(app), Usage: usage(load/10, 0.25, 0.2)})
 		}
 		if isSlow {
 			sample.Host = usage(4, 4, 4)
-			sample.Workloads = append(sample.Workloads, &history.Workload{Name: Neighbor, Group: path.Dir(Neighbor), Usage: usage(3.5, 1, 1)})
+			sample.Workloads = append(sample.Workloads,
+				&history.Workload{Name: Neighbor, Group: path.Dir(Neighbor), Usage: usage(3.5, 1, 1)})
 		}
 		return sample
 	})
@@ -51,7 +53,8 @@ func WriteBalancer(workDir string, apps []string) error {
 			traffic.Latencies[usual+n] = requests >> n
 		}
 		for _, app := range apps {
-			sample.Workloads = append(sample.Workloads, &history.Workload{Name: app, Traffic: traffic})
+			sample.Workloads = append(sample.Workloads,
+				&history.Workload{Name: app, Traffic: traffic})
 		}
 		return sample
 	})

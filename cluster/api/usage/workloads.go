@@ -101,7 +101,9 @@ func (m *workloadMeter) addResources(to *history.Usage, all []*mesos.Resource, s
 func workloadOf(run view.TaskRun) history.Key {
 	short := func(name string) string { return strings.ToValidUTF8(name[:min(len(name), maxName)], "") }
 	owner := rights.TaskOwner(run.Task, run.Framework)
-	key := history.Key{Kind: history.Workload_FRAMEWORK, Name: short(run.Framework.GetName()), Group: short(owner.Group), User: short(owner.User)}
+	key := history.Key{
+		Kind: history.Workload_FRAMEWORK, Name: short(run.Framework.GetName()), Group: short(owner.Group), User: short(owner.User),
+	}
 	if app, job := tasklogs.AppAndJob(run.Task, run.Framework); app != "" {
 		key.Kind, key.Name = history.Workload_APP, short(app)
 	} else if job != "" {

@@ -34,7 +34,8 @@ func calmHost(intervals int, interval time.Duration) *history.Selection {
 	s := &history.Selection{Totals: []*history.Workload{total}}
 	for i := range int64(intervals) {
 		s.Intervals = append(s.Intervals, &history.Interval{
-			Time: start + i*int64(interval.Seconds()), Seconds: 60, Host: &history.Usage{Cpus: 61, CpusTotal: 240, Mem: 1e11, MemTotal: 1e12},
+			Time: start + i*int64(interval.Seconds()), Seconds: 60,
+			Host:  &history.Usage{Cpus: 61, CpusTotal: 240, Mem: 1e11, MemTotal: 1e12},
 			Usage: &history.Usage{Cpus: 30}, TrafficSeconds: 60, Traffic: requests(60, 0, 8*time.Millisecond),
 		})
 	}
