@@ -17,6 +17,7 @@ var allowed = map[string]string{
 
 	// Requests of users that a node passes on.
 	"cluster/api/internal/agentapi/client.go":   "passes requests for files and logs to an agent",
+	"cluster/api/marathon/traffic.go":           "reads the samples of an app for a client",
 	"cluster/api/internal/services/proxy.go":    "passes requests to Marathon, Chronos and other services",
 	"cluster/api/internal/terminal/terminal.go": "passes the streams of a terminal to an agent",
 	"cluster/client/scheduler.go":               "asks the master why a framework gets no offers",
