@@ -135,6 +135,9 @@ func TestDashboardAndAlertsUseExistingMetrics(t *testing.T) {
 			t.Errorf("%s names no metric", file)
 		}
 		for _, name := range names {
+			if strings.HasPrefix(name, "troupe_lb_") {
+				continue // Package balancer checks its own metrics.
+			}
 			if !strings.Contains(served, "\n"+name+" ") && !strings.Contains(served, "\n"+name+"{") {
 				t.Errorf("%s: %s does not exist", file, name)
 			}

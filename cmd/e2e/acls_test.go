@@ -155,6 +155,9 @@ func TestEndpointsRequireAuthentication(t *testing.T) {
 
 // mayBeClosed reports whether a path requires more than a reader's permissions.
 func mayBeClosed(path string) bool {
-	paths := []string{"/actors", "/framework-actors", "/toggle", "/registry/backup", "/release-framework", "/quorum/restore", "/revocations", "/host-maintenance"}
+	paths := []string{
+		"/actors", "/framework-actors", "/toggle", "/registry/backup", "/release-framework", "/quorum/restore", "/revocations", "/host-maintenance",
+		"/request-log",
+	}
 	return slices.ContainsFunc(paths, func(closed string) bool { return strings.HasSuffix(path, closed) })
 }

@@ -274,7 +274,7 @@ func TestAppStartsOnlyOnItsData(t *testing.T) {
 	rows("xxx")
 	c.fails("in use by /db on host1", "volume", "use", "data", "--host=host2")
 	c.fails("/data@2: replaced(?s:.*)add --yes", "volume", "prune")
-	c.succeeds("^/data@2: deleted\n$", "volume", "prune", "--yes")
+	c.succeeds("^/data@2: deleted\n(.* is being deleted on host2\n)*$", "volume", "prune", "--yes")
 }
 
 // The volume of an instance outlasts a restore of Marathon's earlier state, and can be given back to its app.
@@ -311,7 +311,7 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 		b.visit("#/apps/shop/own")
 		b.awaitText("would start without the data in its orphaned volume " + name)
 		b.press("Scale…")
-		if dialog := b.eval(`document.querySelector('dialog').textContent`); !strings.Contains(dialog, "troupe volume use "+name) {
+		if dialog := b.eval(`document.querySelector('dialog').textContent`); !strings.Contains(dialog, name+" on host1. To use that data, first choose it with “Use…”") {
 			t.Errorf("the dialog doesn't warn: %s", dialog)
 		}
 	})

@@ -49,11 +49,11 @@ func orphanAdvice(def *pb.App, g *pb.VolumeRecord) string {
 	case !definition.Resident(def) || definition.IsPod(def):
 		return fmt.Sprintf("save its files with `troupe volume backup %s FILE`", g.Name)
 	case def.GetInstances() == 0:
-		return "first run " + use
+		return "first choose it with " + use
 	case def.GetInstances() == 1:
 		return fmt.Sprintf("%s. To use both, only choose the data, and add an instance with `troupe app scale %s 2`", exchangeAdvice(def.GetId(), use), def.GetId())
 	}
-	return "run " + use + ", and add an instance"
+	return "choose it with " + use + ", and add an instance"
 }
 
 func exchangeAdvice(id, use string) string {
