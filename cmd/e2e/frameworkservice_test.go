@@ -127,8 +127,7 @@ func TestComposeServiceRunsFramework(t *testing.T) {
 	must("ann", "app", "delete", "/lab/trainer")
 	expect(http.StatusUnauthorized, scheduler, proofs, ofGroup, nodekey.Member)
 	expect(http.StatusForbidden, task, issuer, ofGroup, nodekey.Client)
-	must("ann", "teardown", "--yes", ofGroup)
-	eventually(t, "the workers have ended", func() error {
+	eventually(t, "the workers have ended with their app", func() error {
 		tasks := must("ann", "tasks")
 		return errorUnless(!strings.Contains(tasks, "worker-"), tasks)
 	})

@@ -37,7 +37,7 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.await("^start /shop/db\n$", "cat", "shop/db", "files/log") // The sandbox shows the files of the volume.
 	c.fails("/shop/db already writes to the volume /shop/data", "apply", group("data", "pg"))
 	edited := `{"id": "/shop", "apps": [` + strings.Replace(definition("pg", "data"), `"cmd"`, `"env": {"TZ": "UTC"}, "cmd"`, 1) + `]}`
-	c.fails("If you have renamed it, add --prune", "apply", "--yes", writeTemporary(t, []byte(edited)))
+	c.fails("If you have renamed it, use `troupe apply --prune`", "apply", "--yes", writeTemporary(t, []byte(edited)))
 	c.fails("/shop/db in another file writes to the volume /shop/data", "apply", app("db", "data"), app("pg", "data"))
 	c.fails("/shop/a in another file writes to the volume /shop/new", "apply", app("a", "new"), app("b", "new"))
 	c.fails("expected a command", "execute", "--app=shop/db")
