@@ -51,7 +51,7 @@ func TestWebUIActions(t *testing.T) {
 	b.awaitText("expected a number of seconds, such as 30, not “soon”")
 	b.fill("grace", "1")
 	b.press("Drain")
-	b.awaitText("drained", "use “Reactivate…” to use it again")
+	b.awaitText("drained", "“Reactivate…” makes it available again")
 	b.visit("#/")
 	b.click("Open host 127.0.0.1")
 	b.press("Reactivate…")
