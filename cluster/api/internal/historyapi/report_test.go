@@ -100,8 +100,9 @@ func TestWorstSpells(t *testing.T) {
 	s, host := newShopSum(12, history.Minute), calmHost(12, history.Minute)
 	for _, i := range []int{2, 3} {
 		host.Intervals[i].Traffic, host.Intervals[i].Host.Cpus = requests(60, 0, time.Second), 238
-		host.Intervals[i].Busiest = &history.Workload{Name: "/batch/hog", Group: "/batch", Usage: &history.Usage{Cpus: 180}}
 	}
+	host.Intervals[2].Busiest = &history.Workload{Name: "/batch/hog", Group: "/batch", Usage: &history.Usage{Cpus: 180}}
+	host.Intervals[3].Busiest = &history.Workload{Name: "/shop/web", Group: "/shop", Usage: &history.Usage{Cpus: 6}}
 	host.Intervals[6].Traffic = requests(60, 20, 8*time.Millisecond)
 	host.Intervals[9].Traffic = requests(60, 0, time.Second)
 	exit := func(name string, at int64, text string) *history.Workload {

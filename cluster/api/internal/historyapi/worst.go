@@ -108,18 +108,17 @@ func eventCauses(events []history.Event, since, until int64) []string {
 
 // shortages describes the resources that the selected workloads lacked in a range of intervals, each at its peak.
 func (s *sum) shortages(report *history.Report, first, end int) (found []string) {
-	// check adds a text with the highest share if that reaches the limit. It returns the interval of that share, or -1.
-	check := func(limit float64, format, subject string, share func(int) float64) (peak int) {
-		peak = -1
+	// check adds a text with the highest share if that reaches the limit, and reports whether it does.
+	check := func(limit float64, format, subject string, share func(int) float64) (isShort bool) {
 		for i := first; i < end; i++ {
 			if value := share(i); value >= limit {
-				peak, limit = i, value
+				isShort, limit = true, value
 			}
 		}
-		if peak >= 0 {
+		if isShort {
 			found = append(found, fmt.Sprintf(format, subject, 100*limit))
 		}
-		return peak
+		return isShort
 	}
 	at := func(series history.Series) func(int) float64 { return func(i int) float64 { return series[i] } }
 	for _, h := range s.hosts {
@@ -129,14 +128,11 @@ func (s *sum) shortages(report *history.Report, first, end int) (found []string)
 		share := func(used, total history.Series) func(int) float64 {
 			return func(i int) float64 { return used[i] / total[i] }
 		}
-		peak := check(shortCPUs, "the CPUs of %s were %.0f%% busy", h.Hostname, share(h.CPUs, h.CPUsTotal))
-		if peak < 0 {
-			peak = check(shortCPUPressure, "processes on %s waited for CPUs %.0f%% of the time", h.Hostname, at(h.CPUPressure))
+		if check(shortCPUs, "the CPUs of %s were %.0f%% busy", h.Hostname, share(h.CPUs, h.CPUsTotal)) ||
+			check(shortCPUPressure, "processes on %s waited for CPUs %.0f%% of the time", h.Hostname, at(h.CPUPressure)) {
+			found[len(found)-1] += h.busiestIn(first, end)
 		}
-		if peak >= 0 && h.Busiest[peak] != "" {
-			found[len(found)-1] += fmt.Sprintf(", and %s used %.2f CPUs", h.Busiest[peak], h.BusiestCPUs[peak])
-		}
-		if check(shortMem, "the memory of %s was %.0f%% full", h.Hostname, share(h.Mem, h.MemTotal)) < 0 {
+		if !check(shortMem, "the memory of %s was %.0f%% full", h.Hostname, share(h.Mem, h.MemTotal)) {
 			check(shortPressure, "processes on %s waited for memory %.0f%% of the time", h.Hostname, at(h.MemPressure))
 		}
 		check(shortDisk, "the disk of %s was %.0f%% full", h.Hostname, share(h.Disk, h.DiskTotal))
@@ -148,4 +144,16 @@ func (s *sum) shortages(report *history.Report, first, end int) (found []string)
 	check(shortThrottled, "%s were throttled by their CPU limit %.0f%% of the time", "instances", at(report.Usage.Throttled))
 	check(shortPressure, "%s waited for memory %.0f%% of the time", "instances", at(report.Usage.MemPressure))
 	return found
+}
+
+// busiestIn returns a clause about the workload with the most CPU time in one interval of a range. That needn't be the interval in which
+// the host was busiest, because a full host is at about 100% in all of them.
+func (h *host) busiestIn(first, end int) (clause string) {
+	most := 0.0
+	for i := first; i < end; i++ {
+		if cpus := h.BusiestCPUs[i]; cpus > most {
+			most, clause = cpus, fmt.Sprintf(", and %s used %.2f CPUs", h.Busiest[i], cpus)
+		}
+	}
+	return clause
 }
