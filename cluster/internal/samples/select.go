@@ -14,11 +14,16 @@ const maxExits = 5000
 
 // Select adds up the samples of a host for a query. It omits the workloads that the reader may not view. A directory can be empty.
 func Select(agentDir, balancerDir string, query history.Query, mayView func(history.Key) bool) *history.Selection {
-	s := &selector{query: query, mayView: mayView, intervals: map[int64]*history.Interval{}, workloads: map[history.Key]*workload{}}
-	for sample := range Read(agentDir, query.Interval, query.Since, query.Until) {
+	s := &selector{
+		query: query, mayView: mayView,
+		intervals: map[int64]*history.Interval{}, workloads: map[history.Key]*workload{}, routed: map[string]*workload{},
+	}
+	for sample := range Read(agentDir, query.Interval, query.Since, query.Until, nil) {
 		s.addUsage(sample)
 	}
-	for sample := range Read(balancerDir, query.Interval, query.Since, query.Until) {
+	// A load balancer has samples of all apps of the cluster, and most queries select few.
+	isSelected := func(name []byte) bool { return s.totalOfApp(name) != nil }
+	for sample := range Read(balancerDir, query.Interval, query.Since, query.Until, isSelected) {
 		s.addTraffic(sample)
 	}
 	selection := &history.Selection{Exits: s.exits[max(0, len(s.exits)-maxExits):]}
@@ -38,6 +43,7 @@ type selector struct {
 	mayView   func(history.Key) bool
 	intervals map[int64]*history.Interval
 	workloads map[history.Key]*workload
+	routed    map[string]*workload // the apps of the load balancer by their IDs
 	exits     []*history.Workload
 }
 
@@ -57,6 +63,17 @@ func (s *selector) workload(key history.Key) *workload {
 		s.workloads[key] = found
 	}
 	return found
+}
+
+// totalOfApp returns the total for an app of the load balancer, or nil unless it is visible and selected.
+func (s *selector) totalOfApp(name []byte) *history.Workload {
+	found := s.routed[string(name)]
+	if found == nil {
+		id := string(name)
+		found = s.workload(history.Key{Name: id, Group: appid.Parent(id)})
+		s.routed[id] = found
+	}
+	return found.total
 }
 
 func (s *selector) interval(start int64) *history.Interval {
@@ -94,7 +111,7 @@ func (s *selector) addTraffic(sample *history.Sample) {
 	sum := s.interval(sample.Time)
 	sum.TrafficSeconds += sample.Seconds
 	for _, one := range sample.Workloads {
-		if total := s.workload(history.Key{Name: one.Name, Group: appid.Parent(one.Name)}).total; total != nil {
+		if total := s.totalOfApp([]byte(one.Name)); total != nil {
 			sum.Traffic, total.Traffic = sum.Traffic.Add(one.Traffic), total.Traffic.Add(one.Traffic)
 		}
 	}
