@@ -59,9 +59,9 @@ func TestPrometheusOutsideTheHosts(t *testing.T) {
 
 	for _, query := range []string{
 		"sum(troupe_master_elected) == 1",
-		`troupe_lb_requests_total{app="/shop/web",code="2xx",host="host1"} > 0`,
+		`troupe_lb_requests_total{app="/shop/web",code="2xx",host="10.0.0.1"} > 0`,
 		`count(container_memory_working_set_bytes{app="/shop/web"}) == 2`,
-		`orders_total{app="/shop/web",host="host1"} + on (app) orders_total{host="host2"} == 6`,
+		`orders_total{app="/shop/web",host="10.0.0.1"} + on (app) orders_total{host="10.0.0.2"} == 6`,
 		"count(up == 1) == 9 unless count(up == 0)", // a master, three jobs of each agent, and two instances
 	} {
 		first.Await("curl -sf 10.0.0.254:9090/api/v1/query --data-urlencode 'query=" + query + `' | jq -e '.data.result[0]' || ! curl -s 10.0.0.254:9090/api/v1/targets`)
