@@ -58,7 +58,7 @@ var benchmarks = []benchmark{
 	{"wake", "the first response of a sleeping app, beside the start of its program alone (root)", measureWake},
 	{"commands", "everyday commands, routes and pages at two sizes, directly and through SSH", measureCommands},
 	{"history", "bytes and memory after 500 deployments of a Compose project", measureHistory},
-	{"webui", "the first page of the web UI in Chromium, with 10,000 tasks", measureWebUI},
+	{"webui", "the web UI in Chromium: the first page with 10,000 tasks, and a week of history on 25 hosts", measureWebUI},
 }
 
 // options are the flags.

@@ -20,8 +20,12 @@ const awaitText = `new Promise((done) => {
 	look();
 })`
 
-// measureWebUI opens the first page of a cluster in a browser without a cache, as a new user does.
 func measureWebUI(ctx context.Context, e *environment) []report.Measurement {
+	return append(measureFirstPage(ctx, e), measureWeek(ctx, e)...)
+}
+
+// measureFirstPage opens the first page of a cluster in a browser without a cache, as a new user does.
+func measureFirstPage(ctx context.Context, e *environment) []report.Measurement {
 	const agents, tasks = 1000, 10
 	c := e.simulate(ctx, loadgen.Fleet{Agents: agents, Running: tasks, Frameworks: 10})
 	defer c.stop()
