@@ -155,7 +155,11 @@ class Plot extends (globalThis.HTMLElement ?? Object) {
         stroke: this.#color(color), points: {show: false}, ...limit ? {dash: [5, 4]} : {width: 1.25}, ...i === 0 && {fill: this.#color(color, 0.12)},
       }))],
       hooks: {
-        draw: [(/** @type {any} */ plot) => this.#drawMarks(plot)],
+        draw: [(/** @type {any} */ plot) => {
+          plot.ctx.save(); // uPlot caches the fill color for its labels.
+          this.#drawMarks(plot);
+          plot.ctx.restore();
+        }],
         setCursor: [(/** @type {any} */ {cursor: {left}}) => { this.#readout.textContent = left >= 0 && this.#plot ? this.#describe(this.#indexAt(left)) : ''; }],
       },
     };

@@ -19,6 +19,9 @@ const line = (name, values, color = 'link') => ({name, values, color});
 /** @param {string} name @param {Values} values @returns {Series} */
 const limit = (name, values) => ({name, values, color: 'quiet', limit: true});
 
+/** @param {Series} series */
+const isMeasured = ({values}) => values.some((value) => value !== null);
+
 /** @param {Values} values */
 const sum = (values) => values.reduce((/** @type {number} */ total, value) => total + (value ?? 0), 0);
 
@@ -73,7 +76,7 @@ const legend = (entries) => h('small', {class: 'legend'}, entries.map(([name, ki
 export function timeline(history, isHost, selected, select) {
   const {times, interval, incomplete, traffic, events = []} = history;
   const rows = [...traffic ? trafficRows(traffic) : [], ...isHost ? hostRows(history.hosts[0]) : workloadRows(history)]
-    .map((row) => ({...row, series: row.series.filter(({values}) => values.some((value) => value !== null))})).filter(({series}) => series.length > 0);
+    .filter(({series}) => series.some(isMeasured));
   if (rows.length === 0) return null;
   const kinds = Object.keys(eventColors);
   const marks = events.map(({kind, time, end, text}) => ({time, end, text, color: eventColors[kind] ?? 'quiet', row: Math.max(0, kinds.indexOf(kind))}));
@@ -81,13 +84,14 @@ export function timeline(history, isHost, selected, select) {
   const inRange = [...times.keys()].filter((i) => !selected || times[i] + interval > selected[0] && times[i] < selected[1]);
 
   /** @param {Row} row @param {number} place */
-  function show({title, unit, series, notes, total}, place) {
+  function show({title, unit, series: all, notes, total}, place) {
+    const series = all.filter(isMeasured);
     const [first, bound] = [series[0].values, series.find((one) => one.limit)];
     const peak = inRange.reduce((a, b) => (first[b] ?? -1) >= (first[a] ?? 0) ? b : a, -1);
     const [value, most] = [first[peak], bound?.values[peak]];
     const text = [' peak', most ? `, ${formats[unit](most)} ${bound?.name}` : '', total && !selected && h('small', {class: 'hits'}, total)];
     return meter(title, typeof value === 'number' ? formats[unit](value) : '–', typeof value === 'number' && text, [
-      series.length > 1 && legend(series.map(({name, color, limit}) => [name, limit ? 'limit' : color])),
+      all.length > 1 && legend(series.map(({name, color, limit}) => [name, limit ? 'limit' : color])),
       chart(title, {...common, unit, series, notes, axis: place === rows.length - 1}, select),
     ]);
   }
