@@ -59,7 +59,7 @@ func (*slowNetwork) Networks(*mesos.ContainerID, *mesos.ContainerInfo) []*mesos.
 
 func (n *slowNetwork) Prepare(context.Context, *local.LaunchContainer) error {
 	<-n.proceed
-	time.Sleep(10 * time.Millisecond) // A launch that doesn't wait gets ahead.
+	runtime.Gosched() // A launch that doesn't wait gets ahead.
 	n.isPrepared.Store(true)
 	return nil
 }
