@@ -66,7 +66,7 @@ func (c *shared) testPages(t *testing.T) {
 		t.Errorf("an unconfined app has %s terminals", terminals)
 	}
 	visit("#/jobs", "shop-report", "New job", "Run…")
-	visit("#/secrets", "shop/db", "New secret…", "Set value…")
+	visit("#/secrets", "shop/db", "New secret…", "Set value…", "Delete…")
 	visit("#/alerts", "Receivers", "Add receiver…", "Silence…")
 	b.visit("#/access")
 	b.press("Grant access…")
