@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -37,10 +38,16 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 
 // hostLabel returns a hostname for messages, with the name in its host's record.
 func (m *Master) hostLabel(hostname string) string {
-	if m.config.JoinedAt != nil {
-		if name := m.config.JoinedAt(hostname); name != "" && name != hostname {
-			return name + " (" + hostname + ")"
-		}
+	if name := m.hostName(hostname); name != hostname {
+		return name + " (" + hostname + ")"
 	}
 	return hostname
+}
+
+// hostName returns the name in a host's record, or else the hostname.
+func (m *Master) hostName(hostname string) string {
+	if m.config.JoinedAt == nil {
+		return hostname
+	}
+	return cmp.Or(m.config.JoinedAt(hostname), hostname)
 }

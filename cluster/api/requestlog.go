@@ -34,7 +34,9 @@ type keptRequests struct {
 	Requests []requestlog.Request `json:"requests"`
 	// Replaced is the result of requestlog.Read; only from agents.
 	Replaced map[string]time.Time `json:"replaced,omitempty"`
-	// Failures are about hosts whose requests are missing, and Notes about requests that were replaced or omitted.
+	// Lost is the result of requestlog.LastLoss; only from agents.
+	Lost time.Time `json:"lost,omitzero"`
+	// Failures are about hosts whose requests are missing, and Notes about requests that were replaced, lost or omitted.
 	Failures []string `json:"failures"`
 	Notes    []string `json:"notes"`
 }
@@ -81,6 +83,7 @@ func (a *Agent) requestLog(w http.ResponseWriter, r *http.Request) {
 	kept := keptRequests{AgentID: a.ID()}
 	if a.config.BalancerDir != "" {
 		var err error
+		kept.Lost = requestlog.LastLoss(a.config.BalancerDir, query.Since)
 		query.Last++ // One more shows the master that there are earlier ones.
 		if kept.Requests, kept.Replaced, err = requestlog.Read(a.config.BalancerDir, query); err != nil {
 			kept.Failures = []string{err.Error()}
@@ -105,15 +108,20 @@ func (m *Master) requestLog(w http.ResponseWriter, r *http.Request) {
 		if i := slices.IndexFunc(responses, func(one keptRequests) bool { return one.AgentID == host.ID }); i >= 0 {
 			kept = responses[i]
 		}
+		name := m.hostName(host.Name)
 		for _, failure := range kept.Failures {
-			all.Failures = append(all.Failures, "the requests of "+host.Name+" are missing: "+failure)
+			all.Failures = append(all.Failures, "the requests of "+name+" are missing: "+failure)
+		}
+		if !kept.Lost.IsZero() {
+			const text = "the list may be incomplete: %s couldn't write some requests to its disk, most recently at %s UTC"
+			all.Notes = append(all.Notes, fmt.Sprintf(text, name, kept.Lost.UTC().Format(time.DateTime)))
 		}
 		// An agent can have fewer restrictions than the master.
 		isHidden := func(one requestlog.Request) bool { return !query.Selects(one.App) }
 		all.Requests = append(all.Requests, slices.DeleteFunc(kept.Requests, isHidden)...)
 		for _, app := range slices.Sorted(maps.Keys(kept.Replaced)) {
 			if oldest := kept.Replaced[app].UTC().Format(time.DateTime); query.Selects(app) {
-				all.Notes = append(all.Notes, fmt.Sprintf("%s has the requests of %s only since %s UTC", host.Name, app, oldest))
+				all.Notes = append(all.Notes, fmt.Sprintf("%s has the requests of %s only since %s UTC", name, app, oldest))
 			}
 		}
 	}

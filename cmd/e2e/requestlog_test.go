@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"net/http"
+	"os"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // The balancer keeps failed and slow requests without the values in their queries, also beyond its end. Only deployers read them.
@@ -29,6 +31,7 @@ func TestFailedAndSlowRequests(t *testing.T) {
 	}{
 		{"deployer", "--group /", 0, "/slow/second", "sesame"},
 		{"deployer", "shop/web --grep=fail", 0, "/fail/first", "/slow"},
+		{"deployer", "shop/web", 0, "/fail/first", "incomplete"},
 		{"deployer", "shop/web --lines=1", 0, "only the last", "/fail"},
 		{"deployer", "shop/web --until=1h", 0, "no matching request", "GET"},
 		{"deployer", "shop/typo", 3, "typo", "GET"},
@@ -46,6 +49,12 @@ func TestFailedAndSlowRequests(t *testing.T) {
 		if _, text := c.ask(c.agent, "/request-log?group=/", token); strings.Contains(text, "/fail/first") != isShown || strings.Contains(text, "sesame") {
 			t.Errorf("the agent responds with %s, want the request: %t", text, isShown)
 		}
+	}
+	if err := os.Chtimes(c.path("lb/requests-lost"), time.Time{}, time.Now()); err != nil { // as after a failed write
+		t.Fatal(err)
+	}
+	if got := c.troupe("deployer", "app", "logs", "shop/web", "--requests"); !strings.Contains(got.stderr, "may be incomplete: 127.0.0.1") {
+		t.Errorf("after a loss: %v", got)
 	}
 	c.agent.kill(syscall.SIGKILL)
 	if got := c.troupe("deployer", "app", "logs", "shop/web", "--requests"); got.status != 1 || !strings.Contains(got.stderr, "the requests of 127.0.0.1 are missing") {

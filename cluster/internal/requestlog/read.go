@@ -81,6 +81,16 @@ func Read(workDir string, query Query) (found []Request, replaced map[string]tim
 	return found, replaced, nil
 }
 
+// LastLoss returns when a balancer has last failed to write requests. It is zero unless that has happened since a time, and within the
+// retention.
+func LastLoss(workDir string, since time.Time) time.Time {
+	info, err := os.Lstat(path.Join(workDir, lossFile))
+	if err != nil || info.ModTime().Before(since) || time.Since(info.ModTime()) > retention {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
 // Latest sorts requests by their time, and returns the last n.
 func Latest(requests []Request, n int) []Request {
 	slices.SortStableFunc(requests, func(a, b Request) int { return a.Time.Compare(b.Time) })

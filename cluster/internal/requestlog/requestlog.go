@@ -3,6 +3,7 @@
 //
 // An app has two files of at most fileSize. When the current one is full, it replaces the former one, so the requests of one app
 // never displace those of another. The files aren't synced: a crash or a full disk loses lines, and readers skip incomplete ones.
+// Readers learn of failed writes from LastLoss.
 package requestlog
 
 import (
@@ -24,6 +25,8 @@ import (
 
 const (
 	folder = "requests"
+	// lossFile is empty, and its modification time is that of the last failed write. Setting this needs no space on a full disk.
+	lossFile = "requests-lost"
 	// formerSuffix marks the older file of an app. IDs can't contain it.
 	formerSuffix = "~"
 	fileSize     = 512 << 10
@@ -40,9 +43,9 @@ func appOf(file string) string { return "/" + strings.ReplaceAll(file, "_", "/")
 
 // Log writes the files. Requests never wait for the disk.
 type Log struct {
-	dir   string
-	log   zerolog.Logger
-	added chan struct{}
+	dir, lossPath string
+	log           zerolog.Logger
+	added         chan struct{}
 
 	mu        sync.Mutex
 	unwritten map[string][]byte // by app
@@ -50,7 +53,10 @@ type Log struct {
 
 // New returns the log in a balancer's work directory.
 func New(workDir string, log zerolog.Logger) *Log {
-	return &Log{dir: filepath.Join(workDir, folder), log: log, added: make(chan struct{}, 1), unwritten: map[string][]byte{}}
+	return &Log{
+		dir: filepath.Join(workDir, folder), lossPath: filepath.Join(workDir, lossFile),
+		log: log, added: make(chan struct{}, 1), unwritten: map[string][]byte{},
+	}
 }
 
 // Add keeps a line with its line break, unless the app's unwritten lines already fill a file.
@@ -71,6 +77,9 @@ func (l *Log) Run(ctx context.Context) {
 	hourly := time.NewTicker(time.Hour)
 	defer hourly.Stop()
 	l.removeExpired()
+	if _, err := os.Stat(l.lossPath); err != nil {
+		l.setLoss(time.Unix(0, 0)) // After an error, the first loss tries again.
+	}
 	for running, failing := true, false; running; {
 		select {
 		case <-hourly.C:
@@ -96,7 +105,14 @@ func (l *Log) flush() (err error) {
 	for app, lines := range batch {
 		err = errors.Join(err, l.append(filepath.Join(l.dir, fileOf(app)), lines))
 	}
+	if err != nil {
+		err = errors.Join(err, l.setLoss(time.Now()))
+	}
 	return err
+}
+
+func (l *Log) setLoss(at time.Time) error {
+	return cmp.Or(os.WriteFile(l.lossPath, nil, 0o600), os.Chtimes(l.lossPath, at, at))
 }
 
 func (l *Log) append(path string, lines []byte) error {

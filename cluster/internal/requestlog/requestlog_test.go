@@ -59,6 +59,27 @@ func TestFloodReplacesOnlyItsOwnApp(t *testing.T) {
 	}
 }
 
+func TestFailedWriteIsReported(t *testing.T) {
+	dir := t.TempDir()
+	l := New(dir, zerolog.Nop())
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	add(l, "/api", 1)
+	l.Run(stopped)
+	if at := LastLoss(dir, time.Unix(0, 0)); !at.IsZero() {
+		t.Errorf("a loss at %v without a failure", at)
+	}
+	if err := os.Mkdir(filepath.Join(l.dir, "web"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	add(l, "/web", 2)
+	l.Run(stopped)
+	New(dir, zerolog.Nop()).Run(stopped)
+	if at := LastLoss(dir, began); at.IsZero() || !LastLoss(dir, at.Add(time.Second)).IsZero() {
+		t.Errorf("the last loss is at %v; want one that survives a restart, and none in a later period", at)
+	}
+}
+
 // After a restart, an incomplete line costs no other one, and the files of an app without recent lines are removed.
 func TestRestart(t *testing.T) {
 	dir, ended := t.TempDir(), time.Now().Add(-retention-time.Hour)
