@@ -71,7 +71,8 @@ func (m *Master) connectParts() {
 		Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
 	})
 	m.history = &historyapi.Server{
-		Agents: m.toAgents, Services: m.services, Hosts: m.logHosts, HostNames: why.HostNames, Past: m.alerts.Past,
+		Agents: m.toAgents, Services: m.services, Past: m.alerts.Past,
+		Hosts: m.logHosts, HostName: m.hostName, HostNames: why.HostNames,
 	}
 	m.instances = &instances.Server{
 		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked,

@@ -122,7 +122,7 @@ func TestHistoryOfSlowSpells(t *testing.T) {
 	leader.MustRun("systemctl kill --signal=KILL troupe-master")
 	a.other(leader).awaitOutput("troupe masters", "^"+leader.address+":5050 +follows ")
 	second.ShutDown()
-	first.awaitOutput("troupe top shop/web", "^Incomplete: the samples of 10.0.0.2 are missing")
+	first.awaitOutput("troupe top shop/web", "^Incomplete: the samples of host2 are missing")
 	if report := first.history("shop/web"); slices.ContainsFunc(report.Usage.CPUs, func(cpus float64) bool { return !math.IsNaN(cpus) }) {
 		t.Errorf("without its host, the app has used %v CPUs", report.Usage.CPUs)
 	}

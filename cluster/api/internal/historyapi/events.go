@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/service"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 const (
@@ -33,6 +35,7 @@ type event struct {
 	group   string   // empty for events of hosts and of the cluster
 	hosts   []string // of a problem
 	stopped bool     // see history.Exit
+	isLoss  bool     // The first of the hosts was down or cut off.
 }
 
 func (s *sum) addExits(hostname string, exits []*history.Workload) {
@@ -59,19 +62,51 @@ func (s *sum) addStarts(hostname string, measured []*history.Interval) {
 	}
 }
 
+// addGaps marks the intervals without a sample after a host's first one. A gap is an event if the host was involved until then.
+func (s *sum) addGaps(hostname string, measured []*history.Interval) {
+	last := -1 // the latest interval with a sample
+	for i, one := range measured {
+		if one.GetSeconds() == 0 {
+			s.intervals[i].incomplete = s.intervals[i].incomplete || last >= 0
+			continue
+		}
+		if last >= 0 && last < i-1 && s.involves(measured[last]) {
+			gap := history.Event{Kind: history.Problem, Time: s.times[last+1], End: s.times[i] - 1, Hostname: hostname}
+			gap.Text = hostname + " has no samples"
+			s.events = append(s.events, event{Event: gap, hosts: []string{hostname}, isLoss: true})
+		}
+		last = i
+	}
+}
+
 // events returns the deployments and problems that the client may view.
 func (s *Server) events(r *http.Request, now time.Time) ([]event, error) {
 	past, err := s.Past()
-	events, who := s.runningDeployments(r, now), access.Rights(r)
+	events := s.runningDeployments(r, now)
 	for _, one := range past {
 		events = append(events, eventOf(one, now))
 	}
-	return slices.DeleteFunc(events, func(e event) bool { return who.Level(cmp.Or(e.group, "/")) < rights.Viewer }), err
+	return s.visible(events, access.Rights(r)), err
+}
+
+// visible returns the events of a user's groups. Every user sees the hosts, and so the loss of one, but without its details.
+func (s *Server) visible(all []event, who rights.Set) (events []event) {
+	for _, e := range all {
+		switch {
+		case who.Level(cmp.Or(e.group, "/")) >= rights.Viewer:
+			events = append(events, e)
+		case e.isLoss:
+			e.Name, e.Text = "", "the agent of "+s.HostName(e.hosts[0])+" didn't respond"
+			events = append(events, e)
+		}
+	}
+	return events
 }
 
 func eventOf(p *alerts.Problem, now time.Time) event {
 	t := p.Trouble
-	e := event{group: t.GetGroup(), hosts: t.GetHosts()}
+	e, kind := event{group: t.GetGroup(), hosts: t.GetHosts()}, kinds.Named(t.GetKind())
+	e.isLoss = kind.Layer == kinds.Hosts && kind.IsAbsence() && len(e.hosts) > 0
 	e.Event = history.Event{Kind: history.Problem, Time: p.Started, End: cmp.Or(p.Ended, now.Unix()), Name: e.group, Text: t.GetSummary()}
 	if noun, name := t.Object(); (noun == "app" || noun == "job") && t.AffectedCount <= 1 {
 		e.Name = name
@@ -116,14 +151,11 @@ func topLevel(group string) string {
 }
 
 // related returns the events of the range, of the hosts, and of the top-level groups of the selected workloads. The other apps of such a
-// group include an app's database.
+// group include an app's database. It also marks the losses of those hosts.
 func (s *sum) related(ofMaster []event, isWholeCluster bool) []history.Event {
-	groups, hosts := map[string]bool{}, map[string]bool{}
+	groups, hosts := map[string]bool{}, maps.Clone(s.involved)
 	for key := range s.totals {
 		groups[topLevel(key.Group)] = true
-	}
-	for _, h := range s.hosts {
-		hosts[h.Hostname] = true
 	}
 	for _, missing := range s.missing {
 		hosts[missing.Hostname] = true
@@ -140,7 +172,9 @@ func (s *sum) related(ofMaster []event, isWholeCluster bool) []history.Event {
 		case !overlaps(e.Event, s.query.Since.Unix(), s.query.Until.Unix()):
 		case e.stopped && slices.ContainsFunc(deployments, explains):
 		case isWholeCluster || ofHost || ofGroup:
-			events = append(events, e.Event)
+			if events = append(events, e.Event); e.isLoss {
+				s.markLoss(e.Event)
+			}
 		}
 	}
 	slices.SortStableFunc(events, func(a, b history.Event) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Text, b.Text)) })

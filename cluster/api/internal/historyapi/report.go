@@ -10,6 +10,9 @@ import (
 	"github.com/troupe-project/troupe/messages/history"
 )
 
+// minBusiest is the share of a host's CPU time from which a workload is named. Below it, other processes have made the host busy.
+const minBusiest = 0.1
+
 // sum adds up the selections of the hosts as they arrive, so that a large cluster needs little memory.
 type sum struct {
 	query   history.Query
@@ -19,8 +22,10 @@ type sum struct {
 	intervals []interval
 	hosts     []*host
 	hostCount int // also those beyond history.MaxHosts
-	missing   []history.Missing
-	totals    history.Workloads
+	// involved contains the hosts that have run a selected workload or passed on its requests.
+	involved map[string]bool
+	missing  []history.Missing
+	totals   history.Workloads
 	// seconds is the longest time that a host has measured.
 	seconds float64
 	events  []event
@@ -32,16 +37,18 @@ type interval struct {
 	traffic                *history.Traffic
 	requestRate, errorRate float64
 	incomplete             bool
+	hasLostHost            bool // see markLoss
 }
 
 type host struct {
 	*history.HostSeries
-	// runs marks the intervals in which a selected workload ran there, and gap those after its first sample that have none.
-	runs, gap []bool
+	// runs marks the intervals in which a selected workload ran there.
+	runs []bool
 }
 
 func newSum(query history.Query, mayView func(history.Key) bool) *sum {
 	s := &sum{query: query, mayView: mayView, times: []int64{}, missing: []history.Missing{}, totals: history.Workloads{}}
+	s.involved = map[string]bool{}
 	for at := query.Since; at.Before(query.Until); at = at.Add(query.Interval) {
 		s.times = append(s.times, at.Unix())
 	}
@@ -73,9 +80,10 @@ func (s *sum) add(hostname string, selection *history.Selection) error {
 	}
 	s.seconds = max(s.seconds, seconds)
 	h := s.newHost(hostname, measured)
-	for i, isGap := range h.gap {
-		s.intervals[i].incomplete = s.intervals[i].incomplete || isGap
+	if slices.ContainsFunc(measured, s.involves) {
+		s.involved[hostname] = true
 	}
+	s.addGaps(hostname, measured)
 	s.addExits(hostname, selection.Exits)
 	if s.query.SelectsAll() || slices.Contains(h.runs, true) {
 		s.addStarts(hostname, measured)
@@ -84,6 +92,11 @@ func (s *sum) add(hostname string, selection *history.Selection) error {
 		}
 	}
 	return nil
+}
+
+// involves reports whether a host has worked for the selection in an interval, which can be nil.
+func (s *sum) involves(one *history.Interval) bool {
+	return s.query.SelectsAll() || one.GetUsage() != nil || one.GetTraffic().Requests() > 0
 }
 
 func (sum *interval) add(one *history.Interval) {
@@ -129,12 +142,12 @@ func pressureOf(usage []*history.Usage) history.Pressure {
 
 func (s *sum) newHost(hostname string, measured []*history.Interval) *host {
 	n := len(measured)
-	h := &host{HostSeries: &history.HostSeries{Hostname: hostname, Busiest: make([]string, n)}, runs: make([]bool, n), gap: make([]bool, n)}
-	usage, hasBegun := make([]*history.Usage, n), false
+	h := &host{HostSeries: &history.HostSeries{Hostname: hostname, Busiest: make([]string, n)}, runs: make([]bool, n)}
+	usage := make([]*history.Usage, n)
 	for i, one := range measured {
-		hasBegun = hasBegun || one.GetSeconds() > 0
-		usage[i], h.runs[i], h.gap[i] = one.GetHost(), one.GetUsage() != nil, hasBegun && one.GetSeconds() == 0
-		if busiest := one.GetBusiest(); busiest != nil && s.mayView(busiest.Key()) {
+		usage[i], h.runs[i] = one.GetHost(), one.GetUsage() != nil
+		busiest := one.GetBusiest()
+		if busiest != nil && s.mayView(busiest.Key()) && busiest.Usage.GetCpus() >= minBusiest*one.Host.GetCpus() {
 			h.Busiest[i] = busiest.Name
 		} else if one != nil {
 			one.Busiest = nil

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/history"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -134,6 +135,64 @@ deployment 545
 360 420 20 [an instance of /shop/db exited with status 1]`
 	if text := strings.Join(got, "\n"); text != want {
 		t.Errorf("got\n%s\nwant\n%s", text, want)
+	}
+}
+
+// spellsOf returns the range and the causes of each spell.
+func (s *sum) spellsOf(events ...event) (text string) {
+	report := s.report()
+	report.Events = s.related(events, false)
+	for _, spell := range s.worst(report) {
+		text += fmt.Sprintln(spell.Time-start, spell.End-start, spell.Causes)
+	}
+	return text
+}
+
+func TestIdleAppIsNoCause(t *testing.T) {
+	s, host := newShopSum(5, history.Minute), calmHost(5, history.Minute)
+	slow := host.Intervals[3]
+	slow.Traffic, slow.Host.Cpus = requests(60, 0, time.Second), 240
+	slow.Busiest = &history.Workload{Name: "/shop/web", Group: "/shop", Usage: &history.Usage{Cpus: 3}}
+	s.mustAdd(t, "h1", host)
+	if got := s.spellsOf(); got != "180 240 [the CPUs of h1 were 100% busy]\n" {
+		t.Errorf("got %s", got)
+	}
+}
+
+// No balancer counts the requests that fail at a lost host. Its first minutes are a spell, also for the viewer of a group.
+func TestLostHost(t *testing.T) {
+	problem := func(kind, summary string) event {
+		found := &trouble.Trouble{Kind: kind, Hosts: []string{"10.0.0.3", "h3"}, Summary: summary}
+		return eventOf(&alerts.Problem{Started: start + 130, Trouble: found}, time.Unix(start+1200, 0))
+	}
+	events := []event{problem("agent_unreachable", "agent h3 is unreachable"), problem("clock_off", "a clock is wrong")}
+	server := &Server{HostName: strings.NewReplacer("10.0.0.3", "h3").Replace}
+	ofGroup := rights.Levels(map[string]rights.Level{"/shop": rights.Viewer})
+	for want, who := range map[string]rights.Set{
+		"120 480 [a clock is wrong agent h3 is unreachable]\n": nil, "120 480 [the agent of h3 didn't respond]\n": ofGroup,
+	} {
+		s := newShopSum(20, history.Minute)
+		s.mustAdd(t, "h1", calmHost(20, history.Minute))
+		s.miss("h3", agentapi.ErrDisconnected)
+		if got := s.spellsOf(server.visible(events, who)...); got != want {
+			t.Errorf("got %swant %s", got, want)
+		}
+	}
+}
+
+// After a host has returned, its gap is a spell of the apps whose requests it had passed on.
+func TestReturnedHost(t *testing.T) {
+	for count, want := range map[uint64]string{60: "120 240 [h2 has no samples]\n", 0: ""} {
+		s, balancer := newShopSum(6, history.Minute), calmHost(6, history.Minute)
+		for _, one := range balancer.Intervals {
+			one.Usage, one.Traffic = nil, requests(count, 0, 8*time.Millisecond)
+		}
+		balancer.Intervals = append(balancer.Intervals[:2], balancer.Intervals[4:]...)
+		s.mustAdd(t, "h1", calmHost(6, history.Minute))
+		s.mustAdd(t, "h2", balancer)
+		if got := s.spellsOf(); got != want {
+			t.Errorf("with %d requests, got %q, want %q", count, got, want)
+		}
 	}
 }
 

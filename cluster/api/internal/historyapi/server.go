@@ -59,6 +59,8 @@ type Server struct {
 	Services *services.Directory
 	// Hosts returns the registered agents, and the hosts from which none is registered.
 	Hosts func() []*tasklogs.Host
+	// HostName returns the name that users know, given an agent's hostname.
+	HostName func(hostname string) string
 	// HostNames returns all names of the host with one name.
 	HostNames func(who rights.Set, name string) []string
 	// Past returns the problems and finished deployments of the last week.
@@ -116,7 +118,7 @@ func (s *Server) collect(r *http.Request, query history.Query, hosts []*tasklogs
 		return all
 	}
 	for _, host := range hosts {
-		names[host.ID], paths[host.ID] = host.Name, history.SamplesPath+"?"+query.Encode()
+		names[host.ID], paths[host.ID] = s.HostName(host.Name), history.SamplesPath+"?"+query.Encode()
 	}
 	for _, agent := range s.Agents.View.Agents(nil) {
 		if paths[agent.ID()] != "" && !agent.Fact.Connected { // It would delay the response until the timeout.

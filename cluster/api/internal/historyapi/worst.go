@@ -29,7 +29,17 @@ const (
 	problemLead = 300
 )
 
-// worst returns the runs of intervals with failed or slow requests. Without any requests, these are the runs with a shortage or a restart.
+// markLoss makes the first minutes without a host bad, because nobody counts the requests that clients still send there. If all of them
+// were bad, a host that never returns would hide every later spell.
+func (s *sum) markLoss(loss history.Event) {
+	loss.End = min(loss.End, loss.Time+problemLead-1)
+	for i, at := range s.times {
+		s.intervals[i].hasLostHost = s.intervals[i].hasLostHost || overlaps(loss, at, at+s.step())
+	}
+}
+
+// worst returns the runs of intervals with failed or slow requests, or with the loss of a host. Without any requests, a shortage or a
+// restart also counts.
 func (s *sum) worst(report *history.Report) []history.Spell {
 	type spell struct {
 		first, end int
@@ -39,6 +49,9 @@ func (s *sum) worst(report *history.Report) []history.Spell {
 	harmOf := s.harm(report)
 	for i := range s.intervals {
 		harm, last := harmOf(i), len(spells)-1
+		if s.intervals[i].hasLostHost { // It would have had about as many requests as each of the others.
+			harm += max(1, float64(s.intervals[i].traffic.Requests())/float64(max(1, len(s.involved))))
+		}
 		switch {
 		case harm == 0:
 		case last >= 0 && spells[last].end == i:
@@ -137,9 +150,6 @@ func (s *sum) shortages(report *history.Report, first, end int) (found []string)
 		}
 		check(shortDisk, "the disk of %s was %.0f%% full", h.Hostname, share(h.Disk, h.DiskTotal))
 		check(shortPressure, "processes on %s waited for disks %.0f%% of the time", h.Hostname, at(h.IOPressure))
-		if slices.Contains(h.gap[first:end], true) {
-			found = append(found, h.Hostname+" has no samples")
-		}
 	}
 	check(shortThrottled, "%s were throttled by their CPU limit %.0f%% of the time", "instances", at(report.Usage.Throttled))
 	check(shortPressure, "%s waited for memory %.0f%% of the time", "instances", at(report.Usage.MemPressure))
