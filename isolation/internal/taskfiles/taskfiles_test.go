@@ -19,6 +19,7 @@ func TestOnlyResolver(t *testing.T) {
 		"secret/resolver.go":   "a folder of the operator",
 		"linux/seccomp.go":     "a folder of the operator",
 		"host/files.go":        "paths of the agent",
+		"host/redirected.go":   "a path on the host, which is opened as the user of the task",
 		"checkpoint/remove.go": "the trash in the work directory",
 		"image/content.go":     "a new folder of the agent, before any task mounts it",
 	}
