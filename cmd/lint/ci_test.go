@@ -77,7 +77,7 @@ func TestReleaseCheckRunsAsCI(t *testing.T) {
 // A command fails if it matches $FAILING, and then reports its first seed.
 const copiedScripts = `
 	git init --quiet --initial-branch=main; cp -r "$ROOT/.ci" .; : > .ci/failed-seeds.txt; mkdir bin; PATH=$PWD/bin:$PATH
-	for area in kernel snapshots webui hosts databases other; do
+	for area in history kernel snapshots webui hosts databases other; do
 		printf 'func Test%s(t) {\n\thosttest.%s(t, "%s")\n' $area Slow $area
 	done > a_test.go
 	printf '#!/bin/sh\nshift; exec "$@"' > .ci/once
