@@ -124,6 +124,17 @@ func (f *flows) restrict(to destination, targets []netip.Addr, lost ...netip.Add
 	}
 }
 
+// spare keeps a search that is already due from ending the flows to the current targets of a destination.
+func (f *flows) spare(to destination, targets []netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, remaining := range []remainingTargets{f.unwritten.remaining, f.pending.remaining} {
+		if _, isMarked := remaining[to]; isMarked {
+			remaining[to] = targets
+		}
+	}
+}
+
 // evict marks the connections through a virtual address for a reset, except those with one of the targets.
 func (f *flows) evict(virtual netip.Addr, targets []netip.Addr) {
 	f.unwritten.evictions[destination{address: virtual}], f.unwritten.anyMember = targets, true

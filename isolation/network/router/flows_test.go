@@ -49,3 +49,19 @@ func TestSearchesNeedContact(t *testing.T) {
 	f.evict(virtual, []netip.Addr{far})
 	expect("a new primary", true)
 }
+
+func TestSearchSparesLaterTargets(t *testing.T) {
+	f, service := newFlows(), destination{address: netip.MustParseAddr("10.111.192.1")}
+	former, later := netip.MustParseAddr("10.108.1.2"), netip.MustParseAddr("10.108.2.2")
+	f.restrict(service, nil)
+	f.clean()
+	f.spare(service, []netip.Addr{later})
+	stale := f.take()
+	for target, want := range map[netip.Addr]bool{former: true, later: false} {
+		flow := &netlink.ConntrackFlow{}
+		flow.Forward.DstIP, flow.Reverse.SrcIP = service.address.AsSlice(), target.AsSlice()
+		if ends := stale.remaining.excludes(flow); ends != want {
+			t.Errorf("the search ends the flow to %s: %v", target, ends)
+		}
+	}
+}

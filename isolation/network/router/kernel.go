@@ -111,6 +111,7 @@ func (k *kernel) change(change *local.ChangeKernel) {
 				targets = append(targets, target)
 			}
 		}
+		k.flows.spare(destination{address: virtual}, targets)
 		// A new process doesn't know which targets the previous one had.
 		if lost := k.filter.setTargets(virtual, targets); len(lost) > 0 || change.All {
 			k.flows.restrict(destination{address: virtual}, targets, lost...)
