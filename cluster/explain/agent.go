@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // agents explains why resources of the agents with this ID or hostname are idle.
@@ -202,8 +203,8 @@ func (s *snapshot) missingAgent(key string) *Explanation {
 			reason.Tasks = suffering.tasks
 		}
 		if s.hasSuccessor(lost) {
-			reason.Advice = "Its host has registered with another ID. If that agent replaces this one, give up its tasks and persistent volumes with `" +
-				command("drain", "--mark_gone", e.ID) + "`."
+			reason.Advice = "Its host has registered with another ID. If that agent replaces this one, give up its tasks and persistent volumes with " +
+				"`troupe drain --mark_gone " + text.ShellLine(e.ID) + "`."
 		}
 		e.Reasons = []*Reason{reason}
 		return e
