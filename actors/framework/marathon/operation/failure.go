@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -78,7 +79,7 @@ func (o *operation) isComplete(app *pb.AppStatus) bool {
 // keep ends a failed part without a rollback. It only recreates the apps that the part has deleted, if their successors don't exist.
 func (o *operation) keep(part *pb.Part) {
 	part.State, part.Hold = pb.Part_FAILED, nil
-	for _, t := range portPartners(part) {
+	for _, t := range o.portPartners(part) {
 		o.note(pb.Note_MOVED_PORT, t.Id)
 	}
 	if targets := (&rollback{cluster: o.cluster, updates: part.Targets}).returning(nil); targets != nil {
@@ -342,12 +343,17 @@ func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
 	return started > 0 && app.App.GetVersion() <= t.Version && started+app.Finished > app.Rollout.GetReady()
 }
 
-// portPartners returns the completely updated services that have exchanged a published port with a service whose update has failed or was
-// undone.
-func portPartners(part *pb.Part) (partners []*pb.Target) {
+// portPartners returns the updated services that have exchanged a published port with a service whose update has failed or was undone.
+func (o *operation) portPartners(part *pb.Part) (partners []*pb.Target) {
+	failed := cmp.Or(part.Failure.GetAbort().GetAppId(), part.Failure.GetAppId())
+	isUpdated := func(t *pb.Target) bool { // A release step can fail before the service on which it depends is ready.
+		app := o.cluster.App(t.Id)
+		hasStarted := app.CountRunning(t.Version, true) > 0 && !wasUndone(t, app)
+		return t.Complete || hasStarted && t.Id != failed
+	}
 	for _, t := range part.Targets {
-		if t.Complete && slices.ContainsFunc(part.Targets, func(other *pb.Target) bool {
-			return !other.Complete && !isRemoved(other) && tradePorts(t, other)
+		if isUpdated(t) && slices.ContainsFunc(part.Targets, func(other *pb.Target) bool {
+			return !isUpdated(other) && !isRemoved(other) && tradePorts(t, other)
 		}) {
 			partners = append(partners, t)
 		}
