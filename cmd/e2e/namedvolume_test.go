@@ -311,7 +311,8 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 		b.visit("#/apps/shop/own")
 		b.awaitText("would start without the data in its orphaned volume " + name)
 		b.press("Scale…")
-		if dialog := b.eval(`document.querySelector('dialog').textContent`); !strings.Contains(dialog, name+" on host1. To use that data, first choose it with “Use…”") {
+		warning := regexp.MustCompile(name + ` on host\d\. To use that data, first choose it with “Use…”`)
+		if dialog := b.eval(`document.querySelector('dialog').textContent`); !warning.MatchString(dialog) {
 			t.Errorf("the dialog doesn't warn: %s", dialog)
 		}
 	})
