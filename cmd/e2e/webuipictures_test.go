@@ -144,10 +144,11 @@ func (b *browser) fits(name, folder string) {
 		b.resize(view.width, 800, 1)
 		b.must("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]any{"name": "prefers-color-scheme", "value": view.colors}}}, nil)
 		eventually(b.t, name+" fits its window", func() error {
-			if wrong := b.eval(misfits); wrong != "" {
+			wrong, err := b.value(misfits) // It fails while the page reloads, as after a revocation.
+			if wrong != "" {
 				return fmt.Errorf("with %d pixels: %s", view.width, wrong)
 			}
-			return nil
+			return err
 		})
 		if folder != "" {
 			b.photograph(filepath.Join(folder, name+view.suffix+".webp"))

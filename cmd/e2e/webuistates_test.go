@@ -77,7 +77,7 @@ func TestNextSteps(t *testing.T) {
 	b.click("0 tasks running")
 	b.awaitText("Failed in the last hour 1", "batch-job\t2\t", "Command exited with status 4")
 	b.visit("#/")
-	b.click("Show its output")
+	b.click("Read its error output")
 	b.awaitText("<i>no input\n")
 	s.simple(schedulerv1.Call_TEARDOWN) // It would keep the offers.
 
