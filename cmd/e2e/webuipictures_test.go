@@ -108,7 +108,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"problems", master.address + "/#/problems", "no agent has enough free CPUs"},
 		{"marathon-deployments", marathon.address + "/#/deployments", "Running deployments 1"},
 		// These show usage, which is first measured after some seconds.
-		{"apps", master.address + "/#/apps", "of 192 MB"},
+		{"apps", master.address + "/#/apps", " MB used"},
 		{"app", master.address + "/#/apps/shop/web", "requested"},
 	}
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address}, nil)
