@@ -24,19 +24,22 @@ const maxRecord = 4 << 20
 
 // Read returns the samples in a work directory whose intervals begin at or after since, and before until. The interval must be
 // history.Minute or history.Quarter. After a restart or a change of the clock, an interval can have several samples, in any order.
-// Unless wanted is nil, the samples contain only the workloads whose names it accepts.
-func Read(workDir string, interval time.Duration, since, until time.Time, wanted func(name []byte) bool) iter.Seq[*history.Sample] {
+// The samples contain only the workloads whose names begin with a prefix.
+func Read(workDir string, interval time.Duration, since, until time.Time, prefix string) iter.Seq[*history.Sample] {
 	r := resolutions[slices.IndexFunc(resolutions[:], func(r resolution) bool { return r.interval == interval })]
 	return func(yield func(*history.Sample) bool) {
-		for start := since.Truncate(r.fileSpan); workDir != "" && start.Before(until); start = start.Add(r.fileSpan) {
+		dir, err := os.OpenRoot(workDir)
+		if err != nil {
+			return
+		}
+		defer dir.Close()
+		var content []byte
+		for start := since.Truncate(r.fileSpan); start.Before(until); start = start.Add(r.fileSpan) {
 			// A file that can't be read is a gap.
-			content, _ := ReadFile(workDir, filepath.Join(formatDir, r.dir, strconv.FormatInt(start.Unix(), 10)), r.maxBytes)
+			content, _ = readInto(content, dir, filepath.Join(formatDir, r.dir, strconv.FormatInt(start.Unix(), 10)), r.maxBytes)
 			for record := range records(content) {
-				if wanted != nil {
-					record = keepWorkloads(record, wanted)
-				}
 				sample := &history.Sample{}
-				isValid := proto.Unmarshal(record, sample) == nil
+				isValid := proto.Unmarshal(keepWorkloads(record, prefix), sample) == nil
 				if isValid && sample.Time >= since.Unix() && sample.Time < until.Unix() && !yield(sample) {
 					return
 				}
@@ -48,35 +51,44 @@ func Read(workDir string, interval time.Duration, since, until time.Time, wanted
 // The numbers of Sample.workloads and Workload.name.
 const workloadsField, nameField = 4, 2
 
-// keepWorkloads removes the other workloads from an encoded sample, in place. That is much faster than decoding them.
-func keepWorkloads(record []byte, wanted func(name []byte) bool) []byte {
+// keepWorkloads removes the workloads without a prefix from an encoded sample, in place. That is much faster than decoding them.
+func keepWorkloads(record []byte, prefix string) []byte {
 	kept := record[:0]
-	for len(record) > 0 {
-		number, _, size := protowire.ConsumeField(record)
+	for {
+		number, value, size := firstField(record)
 		if size < 0 {
-			break // The rest makes the sample invalid.
+			return append(kept, record...) // A rest makes the sample invalid.
 		}
-		if number != workloadsField || wanted(bytesField(bytesField(record, workloadsField), nameField)) {
+		if number != workloadsField || hasPrefix(value, prefix) {
 			kept = append(kept, record[:size]...)
 		}
 		record = record[size:]
 	}
-	return append(kept, record...)
 }
 
-// bytesField returns the first string or message with a number in an encoded message, or nil.
-func bytesField(message []byte, wanted protowire.Number) []byte {
+// hasPrefix reports whether the name of an encoded workload begins with a prefix.
+func hasPrefix(workload []byte, prefix string) bool {
 	for {
-		number, kind, size := protowire.ConsumeField(message)
-		if size < 0 {
-			return nil
+		number, name, size := firstField(workload)
+		if size < 0 || number == nameField {
+			return len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix
 		}
-		if number == wanted && kind == protowire.BytesType {
-			value, _ := protowire.ConsumeBytes(message[protowire.SizeTag(number):])
-			return value
-		}
-		message = message[size:]
+		workload = workload[size:]
 	}
+}
+
+// firstField returns the number and the size of the first field of an encoded message, and its value if it is a string or a message.
+// The size is negative if there is no valid field.
+func firstField(message []byte) (number protowire.Number, value []byte, size int) {
+	number, kind, tagSize := protowire.ConsumeTag(message)
+	if tagSize < 0 || kind != protowire.BytesType {
+		number, _, size = protowire.ConsumeField(message)
+		return number, nil, size
+	}
+	if value, size = protowire.ConsumeBytes(message[tagSize:]); size < 0 {
+		return number, nil, size
+	}
+	return number, value, tagSize + size
 }
 
 // records returns the messages in a file, up to the first damaged one.
@@ -104,7 +116,12 @@ func ReadFile(dir, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer root.Close()
-	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	return readInto(nil, root, name, limit)
+}
+
+// readInto is ReadFile with a buffer that it overwrites if it is large enough.
+func readInto(buffer []byte, dir *os.Root, name string, limit int64) ([]byte, error) {
+	file, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -114,9 +131,9 @@ func ReadFile(dir, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > limit {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", filepath.Join(dir, name), limit)
+		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", filepath.Join(dir.Name(), name), limit)
 	}
-	content := make([]byte, info.Size())
+	content := slices.Grow(buffer[:0], int(info.Size()))[:info.Size()]
 	n, err := io.ReadFull(file, content)
 	if err == io.ErrUnexpectedEOF || err == io.EOF { // Its writer has truncated it.
 		err = nil

@@ -18,12 +18,12 @@ func Select(agentDir, balancerDir string, query history.Query, mayView func(hist
 		query: query, mayView: mayView,
 		intervals: map[int64]*history.Interval{}, workloads: map[history.Key]*workload{}, routed: map[string]*workload{},
 	}
-	for sample := range Read(agentDir, query.Interval, query.Since, query.Until, nil) {
+	for sample := range Read(agentDir, query.Interval, query.Since, query.Until, "") {
 		s.addUsage(sample)
 	}
 	// A load balancer has samples of all apps of the cluster, and most queries select few.
-	isSelected := func(name []byte) bool { return s.totalOfApp(name) != nil }
-	for sample := range Read(balancerDir, query.Interval, query.Since, query.Until, isSelected) {
+	prefix := appid.Absolute(cmp.Or(query.App, query.Group, query.Job, query.Name))
+	for sample := range Read(balancerDir, query.Interval, query.Since, query.Until, prefix) {
 		s.addTraffic(sample)
 	}
 	selection := &history.Selection{Exits: s.exits[max(0, len(s.exits)-maxExits):]}
@@ -66,10 +66,9 @@ func (s *selector) workload(key history.Key) *workload {
 }
 
 // totalOfApp returns the total for an app of the load balancer, or nil unless it is visible and selected.
-func (s *selector) totalOfApp(name []byte) *history.Workload {
-	found := s.routed[string(name)]
+func (s *selector) totalOfApp(id string) *history.Workload {
+	found := s.routed[id]
 	if found == nil {
-		id := string(name)
 		found = s.workload(history.Key{Name: id, Group: appid.Parent(id)})
 		s.routed[id] = found
 	}
@@ -111,7 +110,7 @@ func (s *selector) addTraffic(sample *history.Sample) {
 	sum := s.interval(sample.Time)
 	sum.TrafficSeconds += sample.Seconds
 	for _, one := range sample.Workloads {
-		if total := s.totalOfApp([]byte(one.Name)); total != nil {
+		if total := s.totalOfApp(one.Name); total != nil {
 			sum.Traffic, total.Traffic = sum.Traffic.Add(one.Traffic), total.Traffic.Add(one.Traffic)
 		}
 	}

@@ -182,25 +182,24 @@ workloads {kind: JOB name: "dump" group: "/" usage {cpus: 2}}`
 func TestFormat1(t *testing.T) {
 	want := parse(t, &history.Sample{}, format1)
 	for _, r := range resolutions {
-		got := slices.Collect(Read("testdata", r.interval, midnight, midnight.Add(time.Hour), nil))
+		got := slices.Collect(Read("testdata", r.interval, midnight, midnight.Add(time.Hour), ""))
 		if len(got) != 1 || !proto.Equal(got[0], want) {
 			t.Errorf("%s: got %v, want %v", r.dir, got, want)
 		}
 	}
 }
 
-func TestReadWantedWorkloads(t *testing.T) {
+func TestReadWorkloadsWithPrefix(t *testing.T) {
 	const first, second = `workloads {name: "/a" traffic {errors: 1}}`, `workloads {kind: JOB name: "b" usage {cpus: 1}}`
 	const rest = " time: 1799452800 seconds: 60 host {cpus: 2} agent_started: 7"
 	dir := t.TempDir()
 	s := NewStore(dir)
 	add(t, s, parse(t, &history.Sample{}, first+second+rest))
 	s.Close()
-	for wanted, workloads := range map[string]string{"/a": first, "b": second, "c": ""} {
-		isWanted := func(name []byte) bool { return string(name) == wanted }
-		got := slices.Collect(Read(dir, history.Minute, midnight, midnight.Add(time.Hour), isWanted))
+	for prefix, workloads := range map[string]string{"": first + second, "/": first, "/a": first, "/ab": "", "b": second} {
+		got := slices.Collect(Read(dir, history.Minute, midnight, midnight.Add(time.Hour), prefix))
 		if want := parse(t, &history.Sample{}, workloads+rest); len(got) != 1 || !proto.Equal(got[0], want) {
-			t.Errorf("%s: got %v, want %v", wanted, got, want)
+			t.Errorf("%s: got %v, want %v", prefix, got, want)
 		}
 	}
 }
