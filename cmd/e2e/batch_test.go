@@ -84,6 +84,16 @@ func TestBatchReportsWhatIsMissing(t *testing.T) {
 		troupe batch cancel 2; troupe batch wait 2 3 4; troupe batch retry 2; troupe batch cancel 2`, "…stay canceled; `troupe batch retry 3 4` runs them…")
 }
 
+// The queue doesn't store the hosts of succeeded items in an array of more than 100, and the master and the agents forget their tasks.
+func TestBatchLogsOfForgottenItems(t *testing.T) {
+	t.Parallel()
+	master := start(t, "master", "--work_dir="+t.TempDir(), "--allocation_interval=10ms", "--service_principals=batch",
+		"--max_completed_tasks_per_framework=1")
+	startAgents(t, master, processtest.TempDir(t), 2, "--max_completed_executors_per_framework=1")
+	start(t, "batch-queue", "--master="+master.address, "--work_dir="+t.TempDir(), "--mesos_authentication_principal=batch")
+	batchShellAt(t, master)(`troupe batch submit --array=1-101 --cpus=0.1 --wait echo output; troupe batch logs 1 | grep -c ^output`, "1\n101")
+}
+
 func TestSlurmCommands(t *testing.T) {
 	t.Parallel()
 	sh, _ := batchShell(t, "--agents=2")

@@ -22,14 +22,15 @@ func NewIndex(ctx context.Context, master cli.Endpoint) *Index {
 	return &Index{master: master, hosts: cli.Ahead(func() ([]*tasklogs.Host, error) { return listHosts(ctx, master) })}
 }
 
-// Load lists the tasks of a query on the agents with these IDs. It ignores errors, because Find reports them for the affected tasks.
+// Load lists the tasks of a query on the agents with these IDs; nil: on all. It ignores errors, because Find reports them for the
+// affected tasks.
 func (x *Index) Load(ctx context.Context, query tasklogs.Query, agents map[string]bool) {
 	hosts, err := x.hosts()
 	if err != nil {
 		return
 	}
 	named := slices.DeleteFunc(slices.Clone(hosts), func(host *tasklogs.Host) bool { return !agents[host.ID] })
-	if len(named) == len(agents) { // Otherwise an agent may have a new ID.
+	if agents != nil && len(named) == len(agents) { // Otherwise an agent may have a new ID.
 		hosts = named
 	}
 	found := storedOn(ctx, x.master, hosts, query)

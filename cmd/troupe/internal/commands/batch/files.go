@@ -77,7 +77,7 @@ func selectTasks(ctx context.Context, c batchjobs.Client, id string, onlyFailed 
 		return s, err
 	}
 	s.several = ranksOf(s.status.Job) > 1 || s.status.Job.GetArray() != "" && (s.selection.Text == "" || s.selection.Items.Len() > 1)
-	agents := map[string]bool{}
+	agents, knowsAgents := map[string]bool{}, true
 	for item := range s.status.AllItems() {
 		if item.Attempts == 0 || !s.selection.Contains(item) || onlyFailed && item.State != pb.State_FAILED {
 			continue
@@ -86,6 +86,10 @@ func selectTasks(ctx context.Context, c batchjobs.Client, id string, onlyFailed 
 		for _, t := range item.Tasks {
 			agents[t.AgentId] = true
 		}
+		knowsAgents = knowsAgents && len(item.Tasks) > 0 // The queue doesn't store the succeeded items of a large array.
+	}
+	if !knowsAgents {
+		agents = nil
 	}
 	if len(s.items) == 0 && !onlyFailed {
 		return s, cli.NotFound(fmt.Errorf("no selected item of job %d has started: %s", s.status.Id, batchjobs.Summary(s.status)))
