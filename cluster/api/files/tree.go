@@ -106,8 +106,8 @@ func openBelow(real, rest string) (*os.File, error) {
 	}
 	defer root.Close()
 	file, err := root.OpenFile(rest, openFlags, 0)
-	if err == nil {
-		return file, nil
+	if err == nil || errors.Is(err, fs.ErrNotExist) { // An absolute link causes another error.
+		return orNotFound(file, err)
 	}
 	if inside, found := resolve(real, rest); found {
 		return orNotFound(root.OpenFile(inside, openFlags, 0))
