@@ -3,6 +3,7 @@ package gateway
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"net/http"
 	"strings"
@@ -23,11 +24,14 @@ func ObjectOf(m proto.Message) Object {
 	if err != nil {
 		return Object{"message": err.Error()} // Can't happen, because all messages from the scheduler can be converted.
 	}
-	fields := map[string]json.RawMessage{}
-	json.Unmarshal(withNumbers(text, m.ProtoReflect()), &fields)
-	shown := Object{}
-	for name, value := range fields {
-		shown[name] = value
+	// The text is valid. The decoder is twice as fast as json.Unmarshal into a map.
+	shown := make(Object, m.ProtoReflect().Descriptor().Fields().Len())
+	fields := jsontext.NewDecoder(bytes.NewBuffer(withNumbers(text, m.ProtoReflect())), jsontext.AllowDuplicateNames(true))
+	for fields.ReadToken(); fields.PeekKind() == '"'; {
+		token, _ := fields.ReadToken()
+		name := token.String()
+		value, _ := fields.ReadValue()
+		shown[name] = json.RawMessage(value.Clone())
 	}
 	return shown
 }

@@ -49,7 +49,8 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 	}
 	list, blocked := make([]object, len(planned.Changes)), g.blockedUpdates(r, planned.Changes)
 	for i, change := range planned.Changes {
-		list[i] = object{"after": declaredJSON(change.After), "same": change.Same, "restart": change.Restart, "replaced": change.Replaced, "unfinished": change.Unfinished}
+		after := declaredJSON(change.After)
+		list[i] = object{"after": after, "same": change.Same, "restart": change.Restart, "replaced": change.Replaced, "unfinished": change.Unfinished}
 		if len(change.Releases) > 0 || change.Canaries > 0 {
 			list[i]["releases"], list[i]["canaries"] = append([]string{}, change.Releases...), change.Canaries
 		}
@@ -72,8 +73,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 			list[i]["blocked"] = objectOf(update)
 		}
 		if change.Before != nil {
-			list[i]["before"], list[i]["versionInfo"] = declaredJSON(change.Before), objectOf(change.Before.GetVersionInfo())
-			list[i]["differences"] = gateway.Differences(declaredJSON(change.Before), declaredJSON(change.After))
+			before := declaredJSON(change.Before)
+			list[i]["before"], list[i]["versionInfo"] = before, objectOf(change.Before.GetVersionInfo())
+			list[i]["differences"] = gateway.Differences(before, after)
 		}
 	}
 	web.Value(w, http.StatusOK, object{"changes": list, "unlisted": web.Convert(planned.Unlisted, unlistedJSON)})

@@ -9,7 +9,7 @@ import (
 
 // SameConfiguration reports whether the tasks of an app can continue if its definition changes in this way.
 func SameConfiguration(before, after *pb.App) bool {
-	return proto.Equal(clearPolicies(comparableForm(before)), clearPolicies(comparableForm(after)))
+	return before == after || proto.Equal(clearPolicies(comparableForm(before)), clearPolicies(comparableForm(after)))
 }
 
 // SameExceptInstances reports whether two definitions differ at most in the number of instances.
