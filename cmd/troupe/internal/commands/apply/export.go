@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/flags"
 	"github.com/troupe-project/troupe/cmd/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/roleapi"
 	"github.com/troupe-project/troupe/messages/diff"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -161,6 +162,9 @@ func escapeVariables(node *yaml.Node) {
 
 // existing returns the definitions of everything that runs, without default values.
 func (p planner) existing(ctx context.Context) ([]definition, error) {
+	readSettings := cli.Ahead(func() (*roleapi.Settings, error) { return p.settings(ctx) })
+	readAccess := cli.Ahead(func() ([]definition, error) { return p.existingAccess(ctx) })
+	readJobs := cli.Ahead(func() ([]map[string]any, error) { return p.chronos.Definitions(ctx) })
 	existing, err := p.marathon.Existing(ctx)
 	if err != nil && !cli.IsNotFound(err) { // Clusters can have only one of Marathon and Chronos.
 		return nil, err
@@ -189,19 +193,19 @@ func (p planner) existing(ctx context.Context) ([]definition, error) {
 			found = append(found, definition{kind: group, id: id, fields: fields})
 		}
 	}
-	settings, err := p.settings(ctx)
+	settings, err := readSettings()
 	if err != nil {
 		return nil, err
 	}
 	if roles := settings.Roles(); len(roles) > 0 {
 		found = append(found, definition{kind: quota, id: "roles", fields: roles})
 	}
-	granted, err := p.existingAccess(ctx)
+	granted, err := readAccess()
 	if err != nil {
 		return nil, err
 	}
 	found = append(found, granted...)
-	scheduled, err := p.chronos.Definitions(ctx)
+	scheduled, err := readJobs()
 	if cli.IsNotFound(err) {
 		err = nil
 	}

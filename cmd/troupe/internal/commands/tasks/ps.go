@@ -83,6 +83,7 @@ func (l *taskList) print(ctx context.Context) error {
 // prepare requests the frameworks and the additional data for the list.
 func (l *taskList) prepare(ctx context.Context) ([]*masterv1.Response_GetFrameworks_Framework, error) {
 	defer cli.ShowActivity(func() string { return "waiting for " + l.master.Name() })()
+	listAgents := cli.Ahead(func() (*masterv1.Response, error) { return l.master.MasterCall(ctx, masterv1.Call_GET_AGENTS) })
 	answer, err := l.master.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS)
 	if err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func (l *taskList) prepare(ctx context.Context) ([]*masterv1.Response_GetFramewo
 	if l.all {
 		frameworks = append(frameworks, answer.GetGetFrameworks().GetCompletedFrameworks()...)
 	}
-	if answer, err = l.master.MasterCall(ctx, masterv1.Call_GET_AGENTS); err != nil {
+	if answer, err = listAgents(); err != nil {
 		return nil, err
 	}
 	agents := answer.GetGetAgents().GetAgents()
