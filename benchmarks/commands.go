@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -139,7 +140,7 @@ func (e *environment) play(ctx context.Context, one *scene, size int, isSelected
 
 // measure returns the fastest of up to three runs.
 func (s *stage) measure(ctx context.Context, r row, remote *sshHost) (best spending) {
-	const runs, enough = 3, time.Second
+	const runs, enough = 3, 4 * time.Second
 	for i, began := 0, time.Now(); i < runs && time.Since(began) < enough; i++ {
 		if spent := s.runRow(ctx, r.line); i == 0 || spent.time < best.time {
 			best = spent
@@ -191,7 +192,9 @@ func (s *stage) daemonTime() (sum time.Duration) {
 }
 
 // command returns troupe with the words of a line. The flags come before those of another program.
+// It removes the folder "output", which rows use for the files that they write.
 func (s *stage) command(ctx context.Context, line string, flags ...string) *exec.Cmd {
+	check(os.RemoveAll(filepath.Join(s.work, "output")))
 	own, other, hasOther := strings.Cut(line, " -- ")
 	args := append(strings.Fields(own), flags...)
 	if hasOther {

@@ -34,10 +34,12 @@ var scenes = []*scene{
 	}},
 	{300, "services", func(ctx context.Context, s *stage) { prepareProject(ctx, s, variedService) }, []row{
 		{line: "plan compose.yaml", showsGrowth: true},
+	}},
+	{100, "services", func(ctx context.Context, s *stage) { prepareProject(ctx, s, variedService) }, []row{ // 3,000 exceed the limit of a revision.
 		{line: "apply --detach compose.yaml", kind: prepares},
 		{line: "plan --prune compose.yaml"},
 		{line: "app versions --group shop"},
-		{line: "export --dir=exported"},
+		{line: "export --dir=output"},
 		{line: "app delete --group shop --purge --yes", kind: changes},
 	}},
 	{30, "services with three dependencies", func(ctx context.Context, s *stage) { prepareProject(ctx, s, dependentService) }, []row{
@@ -76,8 +78,8 @@ var scenes = []*scene{
 		{line: "batch list"},
 		{line: "batch show 1"},
 		{line: "batch logs 1", kind: copies, largeGoal: 2000},
-		{line: "batch fetch 1 result items", kind: copies, largeGoal: 2000},
-		{line: "batch fetch 2 files", kind: copies},
+		{line: "batch fetch 1 result output", kind: copies, largeGoal: 2000},
+		{line: "batch fetch 2 files output", kind: copies},
 	}},
 }
 

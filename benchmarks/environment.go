@@ -61,11 +61,16 @@ func evict(program string) error {
 	return errors.Join(file.Sync(), unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
 }
 
-// close stops all processes of benchmarks that failed.
-func (e *environment) close() {
+// stopAll stops the processes that a benchmark has left, for example because it has failed.
+func (e *environment) stopAll() {
 	for _, stop := range slices.Backward(e.running) {
 		stop()
 	}
+	e.running = nil
+}
+
+func (e *environment) close() {
+	e.stopAll()
 	os.RemoveAll(e.dir)
 }
 

@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -204,6 +205,7 @@ func (o *options) run(ctx context.Context, out io.Writer, names []string) error 
 	defer e.close()
 	e.comparison = o.comparison
 	var runs []report.Run
+	var failed []string
 	conditions := report.ReadConditions() // before --write changes the work tree
 	for _, b := range chosen {
 		if o.write {
@@ -215,8 +217,14 @@ func (o *options) run(ctx context.Context, out io.Writer, names []string) error 
 		if o.former != "" && isAlternated(b.name) {
 			b.run = func(ctx context.Context, e *environment) []report.Measurement { return e.compareVersions(ctx, b.name) }
 		}
-		if err := catch(func() { run.Measurements = b.run(ctx, e) }); err != nil {
-			return fmt.Errorf("%s: %w", b.name, err)
+		err := catch(func() { run.Measurements = b.run(ctx, e) })
+		if e.stopAll(); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil { // All of them take an hour, so the others continue.
+			fmt.Fprintf(os.Stderr, "%s: %v\n", b.name, err)
+			failed = append(failed, b.name)
+			continue
 		}
 		run.Seconds = time.Since(began).Seconds()
 		runs = append(runs, run)
@@ -231,6 +239,9 @@ func (o *options) run(ctx context.Context, out io.Writer, names []string) error 
 				return err
 			}
 		}
+	}
+	if failed != nil {
+		return fmt.Errorf("failed to run %s", strings.Join(failed, ", "))
 	}
 	if !o.json {
 		return nil
