@@ -99,7 +99,8 @@ func writeDefaults(troupe, name, root string) string {
 // adaptDefaults moves all paths below root, and omits the flags that are not in the help of a former version.
 func adaptDefaults(defaults, help, root string) (adapted string) {
 	for line := range strings.Lines(defaults) {
-		if flag, _, _ := strings.Cut(line, ":"); strings.Contains(help, "  --"+flag+" ") {
+		flag, _, _ := strings.Cut(line, ":")
+		if strings.Contains(help, "  --"+flag+" ") && flag != "reconfiguration_policy" { // 0.4.0 doesn't know its default value.
 			adapted += strings.Replace(line, ": /", ": "+root+"/", 1)
 		}
 	}
