@@ -35,7 +35,7 @@ func LimitHeap() { littleGarbage.allow(afterBursts(debug.FreeOSMemory)) }
 // A burst is at least this many collections with less than calm between them.
 const (
 	burst = 5
-	calm  = time.Second
+	calm  = 3 * time.Second // A busy process with a heap of 200 MB collects about every two seconds.
 	// burstPercent is the least GOGC during a burst. With 40, a third of Marathon's time for many launches goes into collections.
 	burstPercent = 100
 )
