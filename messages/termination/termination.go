@@ -44,7 +44,8 @@ const (
 	NetworkOwnerEnded = "network_owner_ended"
 	// Stopped means that the cluster has killed the task. Only the batch queue records this cause.
 	Stopped = "stopped"
-	// SchedulerFailure is no end: the scheduler in a running task has reported a failed attempt. Only Marathon records this cause.
+	// SchedulerFailure means that the scheduler in a task has reported a failed attempt. The task is still running. Only Marathon
+	// records this cause.
 	SchedulerFailure = "scheduler_failure"
 )
 

@@ -144,7 +144,7 @@ func appendLines(path string, lines []byte) error {
 }
 
 func (l *Log) removeExpired() {
-	files, _ := os.ReadDir(l.dir) // There is no directory before the first line.
+	files, _ := os.ReadDir(l.dir) // The directory is created with the first line.
 	for _, file := range files {
 		if isOlder(file, time.Now().Add(-retention)) {
 			os.Remove(filepath.Join(l.dir, file.Name()))

@@ -40,7 +40,8 @@ func (h *hasty) Receive(ctx actors.Context, msg actors.Message) {
 	h.connection.Receive(ctx, msg)
 }
 
-// unfenced gives a worker whose lease was removed the same shards under a new one, whoever has them now, and stores its writes.
+// unfenced is a store without fencing. If a worker's lease was removed, it grants a new lease for the same shards, even if another
+// worker owns them, and stores the writes.
 type unfenced struct {
 	connection
 	*world

@@ -29,8 +29,8 @@ const (
 	problemLead = 300
 )
 
-// markLoss makes the first minutes without a host bad, because nobody counts the requests that clients still send there. If all of them
-// were bad, a host that never returns would hide every later spell.
+// markLoss marks the first minutes after the loss of a host as bad, because the requests that clients still send to it aren't counted.
+// Later minutes aren't marked, because a host that never returns would otherwise hide all later spells.
 func (s *sum) markLoss(loss history.Event) {
 	loss.End = min(loss.End, loss.Time+problemLead-1)
 	for i, at := range s.times {

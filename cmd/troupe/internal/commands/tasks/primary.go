@@ -29,7 +29,7 @@ func primariesIn(cluster *cli.Cluster) primaries {
 // find returns the ID of the primary's task. It is empty if the name isn't that of an app with members. For a sleeping app, the error
 // says why it has no task.
 func (p primaries) find(ctx context.Context, leader cli.Endpoint, framework, name string) (string, error) {
-	hasMembers := false // For other names, a failure of Marathon is no error, because the cluster may have none.
+	hasMembers := false // For other names, errors of Marathon are ignored, because the cluster may not run it.
 	err := leader.EachTask(ctx, framework, func(t cli.TaskState) error {
 		hasMembers = hasMembers || strings.Contains(t.ID, ".instance-") &&
 			slices.ContainsFunc(cli.ServiceNames(t.Name), func(own string) bool { return strings.TrimRight(own, "0123456789") == name+"-" })
