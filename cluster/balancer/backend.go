@@ -157,8 +157,9 @@ func (p *Proxy) selectChecks() map[*backend]bool {
 		}
 		for _, m := range one.members {
 			if !m.checked && known[m.version] < enoughInstances && len(one.members) <= manyInstances {
-				due[m.backend] = true
-				known[m.version]++
+				if known[m.version]++; p.drawsCheck() {
+					due[m.backend] = true
+				}
 			}
 			m.checked = true
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -53,6 +54,7 @@ type Feed struct {
 	passwords     sync.Map                 // of *users, by secret
 	routesChanged chan struct{}
 	contact       atomic.Int64                       // time of the last response, in seconds
+	skippedChecks atomic.Uint32                      // of the last response
 	fetchFails    atomic.Bool                        // The last attempt to fetch certificates has failed.
 	passwordsFail atomic.Bool                        // The last attempt to fetch passwords has failed.
 	interrupt     atomic.Pointer[context.CancelFunc] // of the current request
@@ -130,6 +132,9 @@ func (f *Feed) reportNow() {
 	}
 }
 
+// drawsCheck decides at random whether this balancer is one of those that check a new instance.
+func (f *Feed) drawsCheck() bool { return rand.Uint64N(uint64(f.skippedChecks.Load())+1) == 0 }
+
 // follow requests changes until ctx ends. Each request confirms the previous response.
 func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 	last, failure, delay := &pb.RoutesFetched{}, "", sleep.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
@@ -164,6 +169,7 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 				f.Log.Info().Msg("following the routes of Marathon")
 			}
 			f.contact.Store(time.Now().Unix())
+			f.skippedChecks.Store(fetched.SkippedChecks)
 			if fetched.Term != last.Term || fetched.Number != last.Number {
 				use(f.current.Load().with(fetched))
 			}

@@ -137,6 +137,26 @@ func TestChecksOfManyInstances(t *testing.T) {
 	}
 }
 
+func TestManyBalancersShareChecks(t *testing.T) {
+	const apps = 2000
+	routes := map[string]*pb.Route{}
+	for n := range apps {
+		routes[fmt.Sprint("/app-", n)] = &pb.Route{Domains: []*pb.Domain{
+			{Name: fmt.Sprint("app-", n, ".", shop), Backends: []string{fmt.Sprint("127.0.0.1:", n+1)}},
+		}}
+	}
+	p, feed := newProxy(zerolog.Nop(), 100, nil), &Feed{}
+	feed.skippedChecks.Store(9)
+	p.drawsCheck = feed.drawsCheck
+	p.Use(routes, "")
+	if checks := len(p.selectChecks()); checks < apps/20 || checks > apps/5 { // over seven standard deviations
+		t.Errorf("got %d checks, want about %d", checks, apps/10)
+	}
+	if checks := len(p.selectChecks()); checks > 0 {
+		t.Errorf("got %d checks of instances that were skipped before", checks)
+	}
+}
+
 func TestBalancersBeginWithDifferentInstances(t *testing.T) {
 	var backends []string
 	for port := range 100 {

@@ -51,6 +51,8 @@ type Proxy struct {
 	trusted   []netip.Prefix
 	// stopping makes responses close their connections.
 	stopping atomic.Bool
+	// drawsCheck decides whether to check a new instance.
+	drawsCheck func() bool
 	// reportNow makes the feed call Report without delay.
 	reportNow    func()
 	wakeTimeout  time.Duration
@@ -105,6 +107,7 @@ func newProxy(log zerolog.Logger, maxRequests int, certified func(domain string)
 	p.shares, p.loss = newShares(maxRequests), lossTimeout
 	p.failures = log.Sample(&zerolog.BurstSampler{Burst: failuresLogged, Period: time.Minute})
 	p.reportNow, p.wakeTimeout = func() {}, wakeTimeout
+	p.drawsCheck = func() bool { return true }
 	p.table.Store(&table{replaced: make(chan struct{})})
 	return p
 }

@@ -55,6 +55,7 @@ type Server struct {
 func (s *Server) Run(ctx context.Context) error {
 	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificateFor(domain) != nil })
 	p.trusted, p.users, p.reportNow = s.TrustedProxies, s.Feed.users, s.Feed.reportNow
+	p.drawsCheck = s.Feed.drawsCheck
 	s.proxy, p.stall, p.loss = p, cmp.Or(s.stall, p.stall), cmp.Or(s.loss, p.loss)
 	clients := &connections{limiter: limiter{limit: s.MaxConnections}, refused: p.metrics.refusedConnections.Inc, trusted: s.TrustedProxies}
 	p.metrics.gauge("connections", "Open connections of clients.", func() float64 { return float64(clients.count()) })

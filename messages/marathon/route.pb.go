@@ -916,7 +916,9 @@ type RoutesFetched struct {
 	Complete bool     `protobuf:"varint,3,opt,name=complete" json:"complete,omitempty"`
 	Routes   []*Route `protobuf:"bytes,4,rep,name=routes" json:"routes,omitempty"`
 	// Thumbprint of the ACME account, for answers to HTTP-01 challenges; empty: keep the last one.
-	Thumbprint    string `protobuf:"bytes,5,opt,name=thumbprint" json:"thumbprint,omitempty"`
+	Thumbprint string `protobuf:"bytes,5,opt,name=thumbprint" json:"thumbprint,omitempty"`
+	// The balancer skips this many checks of new instances for each one that it makes, so that many balancers share the checks.
+	SkippedChecks uint32 `protobuf:"varint,6,opt,name=skipped_checks,json=skippedChecks" json:"skipped_checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -984,6 +986,13 @@ func (x *RoutesFetched) GetThumbprint() string {
 		return x.Thumbprint
 	}
 	return ""
+}
+
+func (x *RoutesFetched) GetSkippedChecks() uint32 {
+	if x != nil {
+		return x.SkippedChecks
+	}
+	return 0
 }
 
 // While the versions of an app differ in their protection or in strip_path, a name and path has an entry for each.
@@ -1619,7 +1628,9 @@ type TendCertificate struct {
 	// A limited user may have chosen the domain, so requests to it follow the policy of package egress.
 	Confined bool `protobuf:"varint,4,opt,name=confined" json:"confined,omitempty"`
 	// The thumbprint with which the balancers answer challenges. Nothing is ordered with an account that has another one.
-	Thumbprint    string `protobuf:"bytes,5,opt,name=thumbprint" json:"thumbprint,omitempty"`
+	Thumbprint string `protobuf:"bytes,5,opt,name=thumbprint" json:"thumbprint,omitempty"`
+	// The balancer skips this many checks of new instances for each one that it makes, so that many balancers share the checks.
+	SkippedChecks uint32 `protobuf:"varint,6,opt,name=skipped_checks,json=skippedChecks" json:"skipped_checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1687,6 +1698,13 @@ func (x *TendCertificate) GetThumbprint() string {
 		return x.Thumbprint
 	}
 	return ""
+}
+
+func (x *TendCertificate) GetSkippedChecks() uint32 {
+	if x != nil {
+		return x.SkippedChecks
+	}
+	return 0
 }
 
 // The stored state of a certificate after a step. It contains no keys.
@@ -2183,7 +2201,7 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x0fForgetBalancers\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x14\n" +
-	"\x12BalancersForgotten\"\xa7\x01\n" +
+	"\x12BalancersForgotten\"\xce\x01\n" +
 	"\rRoutesFetched\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\tR\x04term\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
@@ -2191,7 +2209,8 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06routes\x18\x04 \x03(\v2\x16.troupe.marathon.RouteR\x06routes\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\"\xfb\x02\n" +
+	"thumbprint\x12%\n" +
+	"\x0eskipped_checks\x18\x06 \x01(\rR\rskippedChecks\"\xfb\x02\n" +
 	"\x05Route\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x121\n" +
 	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\x12B\n" +
@@ -2241,7 +2260,7 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\")\n" +
 	"\x0fFindCertificate\x12\x16\n" +
-	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xbc\x02\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xe3\x02\n" +
 	"\x0fTendCertificate\x124\n" +
 	"\x04name\x18\x01 \x01(\v2 .troupe.marathon.CertificateNameR\x04name\x129\n" +
 	"\x04step\x18\x02 \x01(\x0e2%.troupe.marathon.TendCertificate.StepR\x04step\x12\x1a\n" +
@@ -2249,7 +2268,8 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\bconfined\x18\x04 \x01(\bR\bconfined\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\"`\n" +
+	"thumbprint\x12%\n" +
+	"\x0eskipped_checks\x18\x06 \x01(\rR\rskippedChecks\"`\n" +
 	"\x04Step\x12\b\n" +
 	"\x04LOAD\x10\x00\x12\t\n" +
 	"\x05ORDER\x10\x01\x12\x13\n" +

@@ -130,6 +130,8 @@ type balancer struct {
 
 const (
 	maxBalancers = 1000
+	// About checkingBalancers connect to a new instance to check it. If all did, each host would pay for the apps of all others.
+	checkingBalancers = 10
 	// maxRemoved is the number of removals that a balancer can miss before it gets all routes.
 	maxRemoved = 1000
 	// maxRoutesWait limits the time for which a request waits for changes.
@@ -284,6 +286,7 @@ func (g *Ingress) sendRoutes(s *framework.Session, out *journal.Journal, b *bala
 	s.Cancel(b.timer)
 	b.timer = 0
 	fetched := &pb.RoutesFetched{Term: g.term, Number: g.number, Complete: !g.confirms(b, g.complete), Thumbprint: g.thumbprint}
+	fetched.SkippedChecks = uint32(g.balancers.Len() / checkingBalancers)
 	if !g.confirms(b, g.number) {
 		for r := range g.routes.Values() {
 			if fetched.Complete || r.number > b.last.Number {
