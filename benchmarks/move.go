@@ -78,7 +78,7 @@ func (db movedDatabase) shell(ctx context.Context, dir, script string) *exec.Cmd
 // startMovingCluster starts two agents, and an app with a copy of the database in a directory.
 func (e *environment) startMovingCluster(ctx context.Context, db movedDatabase, dir string) (_ mover, stop func()) {
 	flags := func(host string) []string {
-		return []string{"--work_dir=" + filepath.Join(dir, host), "--resources=cpus:4;mem:8192;disk:1000;ports:[31000-31100]"}
+		return []string{"--work_dir=" + filepath.Join(dir, host), "--resources=cpus:4;mem:8192;disk:1000;ports:[31000-31100]", openVolumes}
 	}
 	master, _, stopFirst := e.startCluster(ctx, flags("host1")...)
 	second := e.start(ctx, append([]string{"agent", "--master=" + master.address}, flags("host2")...)...)

@@ -23,6 +23,9 @@ PATH=%s:$PATH; export PGDATA=$(pwd -P)/db PGHOST=@troupe-benchmark-$$ PGDATABASE
 initdb --no-sync; pg_ctl start --options="-c listen_addresses= -k $PGHOST"
 pgbench --initialize --init-steps=dtGp --scale=68; touch ready; exec pgbench --no-vacuum --client=2 --time=3600'`
 
+// openVolumes is the flag of agents whose tasks start as root, and run PostgreSQL as another user.
+const openVolumes = "--private_task_files=false"
+
 const appendsToLog = "touch files/ready; while date >> files/log; do sleep 0.01; done"
 
 // measureSnapshot measures how long an app is paused for a copy of its volume, and how long a snapshot takes.
@@ -59,7 +62,7 @@ func (e *environment) withVolume(ctx context.Context, fileSystem, command string
 	defer os.Remove(disk)
 	run(exec.CommandContext(ctx, "sh", "-c", `truncate --size=8G "$1" && mkfs.$0 -q "$1" && mount -o loop "$1" "$2"`, fileSystem, disk, volumes))
 	defer syscall.Unmount(volumes, syscall.MNT_DETACH)
-	master, _, stop := e.startCluster(ctx, "--work_dir="+filepath.Dir(volumes))
+	master, _, stop := e.startCluster(ctx, "--work_dir="+filepath.Dir(volumes), openVolumes)
 	defer stop()
 	defer e.startMarathon(ctx, master, "--work_dir="+e.folder("marathon")).stop()
 	troupe := func(args ...string) *exec.Cmd {
