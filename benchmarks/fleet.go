@@ -29,6 +29,8 @@ const (
 	updateCPURow    = instanceCPURow + ", without idle work"
 )
 
+const electionsUnit = "elections"
+
 // fleetStep is a phase in a cluster of one size.
 type fleetStep struct {
 	hosts int
@@ -81,7 +83,7 @@ func measureFleet(ctx context.Context, e *environment) []report.Measurement {
 			fmt.Fprintf(os.Stderr, "%s has no further results: %v\n", formerName, err)
 		}
 	}
-	return measured.compare(former, steps[0].hosts, steps[len(steps)-1].hosts)
+	return append(measured.compare(former, steps[0].hosts, steps[len(steps)-1].hosts), measured.unplannedElections())
 }
 
 // runFleet returns the results before the first step that fails.
@@ -123,6 +125,16 @@ func (r fleetResults) find(name string) (report.Measurement, bool) {
 		return r[i], true
 	}
 	return report.Measurement{}, false
+}
+
+func (r fleetResults) unplannedElections() report.Measurement {
+	sum := report.Measurement{Name: "all phases: unplanned", Unit: electionsUnit, GoalZero: true}
+	for _, m := range r {
+		if m.Unit == electionsUnit {
+			sum.Value += m.Value
+		}
+	}
+	return sum
 }
 
 // growth returns the changes between two sizes, for the rows that both have.

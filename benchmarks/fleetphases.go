@@ -166,7 +166,7 @@ func (f *fleet) change(ctx context.Context, row string, instances int, operation
 func (f *fleet) addElections(planned int) {
 	before := f.elections
 	f.elections = f.countElections()
-	f.add(report.Measurement{Name: "unplanned", Unit: "elections", Value: float64(f.elections - before - planned), GoalZero: true})
+	f.add(report.Measurement{Name: "unplanned", Unit: electionsUnit, Value: float64(f.elections - before - planned)})
 }
 
 // repeat calls do in the background, with pauses. stop waits for the last call.
