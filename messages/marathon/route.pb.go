@@ -1628,9 +1628,7 @@ type TendCertificate struct {
 	// A limited user may have chosen the domain, so requests to it follow the policy of package egress.
 	Confined bool `protobuf:"varint,4,opt,name=confined" json:"confined,omitempty"`
 	// The thumbprint with which the balancers answer challenges. Nothing is ordered with an account that has another one.
-	Thumbprint string `protobuf:"bytes,5,opt,name=thumbprint" json:"thumbprint,omitempty"`
-	// The balancer skips this many checks of new instances for each one that it makes, so that many balancers share the checks.
-	SkippedChecks uint32 `protobuf:"varint,6,opt,name=skipped_checks,json=skippedChecks" json:"skipped_checks,omitempty"`
+	Thumbprint    string `protobuf:"bytes,5,opt,name=thumbprint" json:"thumbprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1698,13 +1696,6 @@ func (x *TendCertificate) GetThumbprint() string {
 		return x.Thumbprint
 	}
 	return ""
-}
-
-func (x *TendCertificate) GetSkippedChecks() uint32 {
-	if x != nil {
-		return x.SkippedChecks
-	}
-	return 0
 }
 
 // The stored state of a certificate after a step. It contains no keys.
@@ -2260,7 +2251,7 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\")\n" +
 	"\x0fFindCertificate\x12\x16\n" +
-	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xe3\x02\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xbc\x02\n" +
 	"\x0fTendCertificate\x124\n" +
 	"\x04name\x18\x01 \x01(\v2 .troupe.marathon.CertificateNameR\x04name\x129\n" +
 	"\x04step\x18\x02 \x01(\x0e2%.troupe.marathon.TendCertificate.StepR\x04step\x12\x1a\n" +
@@ -2268,8 +2259,7 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\bconfined\x18\x04 \x01(\bR\bconfined\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\x12%\n" +
-	"\x0eskipped_checks\x18\x06 \x01(\rR\rskippedChecks\"`\n" +
+	"thumbprint\"`\n" +
 	"\x04Step\x12\b\n" +
 	"\x04LOAD\x10\x00\x12\t\n" +
 	"\x05ORDER\x10\x01\x12\x13\n" +
