@@ -331,14 +331,12 @@ func (o *operation) now() string { return timeText(o.cluster.Now()) }
 // instant is the resolution of stored times.
 const instant = time.Millisecond
 
-func (o *operation) wakeAfter(wait time.Duration) { o.cluster.WakeAfter(wait) }
-
 // hasPassed reports whether a wait that began at a timeText is over. Otherwise, its end is a deadline of the operation.
 func (o *operation) hasPassed(since string, wait time.Duration) bool {
 	then, _ := time.Parse(timeFormat, since)
 	left := then.Add(wait).Sub(o.cluster.Now())
 	if left > 0 {
-		o.wakeAfter(left)
+		o.cluster.WakeAfter(left)
 	}
 	return left <= 0
 }

@@ -44,7 +44,7 @@ func (o *operation) judge(part *pb.Part) {
 			return
 		}
 		if t.Version != version || t.DeploymentId != deploymentID { // It now waits for another change, which may already have ended.
-			o.wakeAfter(instant)
+			o.cluster.WakeAfter(instant)
 		}
 		old := max(app.CountRunning(t.Version, false), int32(rollout.Count(app.GetRollout().GetHeld()))) // Restarts in held slots are no progress.
 		if endsByItself(app.GetRollout()) {
@@ -99,7 +99,7 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 		}
 		if awaitedHost {
 			part.Since = o.now()
-			o.wakeAfter(o.Request.Timeout.AsDuration())
+			o.cluster.WakeAfter(o.Request.Timeout.AsDuration())
 			return
 		}
 	}
