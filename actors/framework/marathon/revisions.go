@@ -112,7 +112,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) ([]
 	for _, change := range planned {
 		next.Releases = append(next.Releases, change.Releases...)
 	}
-	next.Releases = slices.Compact(slices.Sorted(slices.Values(next.Releases)))
+	next.Releases = sortedSet(next.Releases)
 	op, refused := operation.NewForRevision(msg, planned, next, view)
 	if refused == nil {
 		op.Baselines = p.Baselines(next, view)
@@ -261,7 +261,7 @@ func (m *Marathon) preparedKeys(record *pb.AppRecord) (keys []string) {
 			keys = append(keys, key)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(keys)))
+	return sortedSet(keys)
 }
 
 func (m *Marathon) projectTroubles(s *framework.Session) (found []*trouble.Trouble) {

@@ -128,7 +128,7 @@ func (p Project) Modified(c Cluster) []string {
 			ids = append(ids, a.Id)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(ids)))
+	return distinct(ids)
 }
 
 // Trouble returns nil unless the project stays partly applied. A failing app alone has its own problem.

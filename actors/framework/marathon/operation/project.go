@@ -102,7 +102,7 @@ func (p Project) NewRevision(request *pb.StartOperation, c Cluster) (*pb.Revisio
 	if isExact {
 		next.ExactFiles = new(true)
 	}
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(asked.Apps))) {
+	for _, id := range distinct(asked.Apps) {
 		a := &pb.RevisedApp{Id: id, Version: c.Definition(id).GetVersion()}
 		if earlier := p.uncommittedChange(id, c); earlier != nil {
 			a.Changed, a.FormerVersion, a.Awaited = true, earlier.FormerVersion, true

@@ -52,7 +52,7 @@ func (p Project) PlanRollback(number uint32, c Cluster) (*pb.RollbackPlan, *pb.R
 			plan.Releases = append(plan.Releases, r.Releases...)
 		}
 	}
-	plan.Releases = slices.Compact(slices.Sorted(slices.Values(plan.Releases)))
+	plan.Releases = distinct(plan.Releases)
 	return plan, nil
 }
 
@@ -106,7 +106,7 @@ func (p Project) laterApps(target *pb.Revision, c Cluster) (later []*pb.App) {
 			}
 		}
 	}
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+	for _, id := range distinct(ids) {
 		later = append(later, c.Definition(id))
 	}
 	return later
