@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -80,13 +79,6 @@ func awaits(d *pb.Deployment, action, id string) bool {
 	return slices.ContainsFunc(d.Steps[min(max(int(d.GetCurrentStep())-1, 0), len(d.Steps)):], func(step *pb.Step) bool {
 		return slices.ContainsFunc(step.Actions, func(a *pb.Action) bool { return a.GetAction() == action && (id == "" || a.GetApp() == id) })
 	})
-}
-
-// The statuses of refusals.
-const notFound, conflict, invalid = 404, 409, 422
-
-func refuse(status int32, format string, args ...any) *pb.Refused {
-	return &pb.Refused{Status: status, Message: fmt.Sprintf(format, args...)}
 }
 
 func first(all []string) string {

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -166,7 +167,7 @@ func (o *operation) checkUnlocked(changed []string) *pb.Refused {
 	if blocking == nil || o.Request.Settings.GetForce() {
 		return nil
 	}
-	refused := refuse(conflict, "Another deployment is in progress; wait for it, or use force")
+	refused := refusal.Conflict("Another deployment is in progress; wait for it, or use force")
 	refused.Deployments = blocking
 	return refused
 }

@@ -43,7 +43,7 @@ func (o *operation) planPromotion() *pb.Refused {
 		return refused
 	}
 	if len(app.Rollout.GetCanaries()) == 0 {
-		return refuse(conflict, "%s has no canaries to promote", app.App.GetId())
+		return refusal.Conflict("%s has no canaries to promote", app.App.GetId())
 	}
 	o.add(&pb.Part{Targets: []*pb.Target{{Id: app.App.GetId(), DeploymentId: first(app.Deployments)}}})
 	return nil
@@ -52,7 +52,7 @@ func (o *operation) planPromotion() *pb.Refused {
 // onlyApp returns the app of a request that is for one app.
 func (o *operation) onlyApp() (*pb.AppStatus, *pb.Refused) {
 	if len(o.Request.Apps) != 1 || o.Request.Group != "" {
-		return nil, refuse(invalid, "Expected the ID of one app")
+		return nil, refusal.Invalid("Expected the ID of one app")
 	}
 	apps, refused := o.requestedApps()
 	if refused != nil {
@@ -66,16 +66,16 @@ func (o *operation) requestedApps() (apps []*pb.AppStatus, refused *pb.Refused) 
 	ids := o.Request.Apps
 	switch group := o.Request.Group; {
 	case (group == "") == (len(ids) == 0):
-		return nil, refuse(invalid, "Expected either the IDs of apps or that of a group")
+		return nil, refusal.Invalid("Expected either the IDs of apps or that of a group")
 	case group != "":
 		if ids = o.cluster.Apps(appid.Absolute(group)); len(ids) == 0 {
-			return nil, refuse(notFound, "No apps in the group %s", appid.Absolute(group))
+			return nil, refusal.NotFound("No apps in the group %s", appid.Absolute(group))
 		}
 	}
 	for _, id := range ids {
 		app := o.cluster.App(appid.Absolute(id))
 		if app == nil || app.App.Pod != nil && o.Request.Kind != pb.StartOperation_RESTART {
-			return nil, refuse(notFound, "App '%s' does not exist", appid.Absolute(id))
+			return nil, refusal.NoSuchApp(appid.Absolute(id), false)
 		}
 		apps = append(apps, app)
 	}
@@ -126,7 +126,7 @@ func (o *operation) planStop() *pb.Refused {
 	}
 	hasDomain := func(app *pb.AppStatus) bool { return app.App.GetLabels()[pb.DomainLabel] != "" }
 	if o.Request.Message != "" && !slices.ContainsFunc(apps, hasDomain) {
-		return refuse(invalid, "Nothing was stopped, because no visitor would see the message: only apps with a domain can show one")
+		return refusal.Invalid("Nothing was stopped, because no visitor would see the message: only apps with a domain can show one")
 	}
 	slices.Reverse(apps)
 	var prepared []int32
@@ -261,7 +261,7 @@ func (o *operation) addStart(apps []*pb.AppStatus) (added []int32, refused *pb.R
 		case isNamed && def.RunsItself():
 			return nil, refuseReleaseStep(id)
 		case isNamed:
-			return nil, refuse(invalid, "no stored version of %s has instances; use `troupe app scale %[1]s 1`", id)
+			return nil, refusal.Invalid("no stored version of %s has instances; use `troupe app scale %[1]s 1`", id)
 		case def.RunsItself():
 			part.Targets = append(part.Targets, &pb.Target{Id: id, Goal: pb.Target_NONE, Change: scaling(id, 0)})
 		default:
@@ -294,7 +294,7 @@ func (o *operation) withDependencies(apps []*pb.AppStatus) []*pb.AppStatus {
 }
 
 func refuseReleaseStep(id string) *pb.Refused {
-	return refuse(invalid, "%s is a release step, which runs before changes of the apps that depend on it; to run it now, use `troupe execute --app=%[1]s -- COMMAND`", id)
+	return refusal.Invalid("%s is a release step, which runs before changes of the apps that depend on it; to run it now, use `troupe execute --app=%[1]s -- COMMAND`", id)
 }
 
 // planRestart deploys the changes, and starts the stopped Compose services. It then restarts the other apps one at a time, so that a
@@ -305,7 +305,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 		return refused
 	}
 	if o.Request.Together && !slices.ContainsFunc(apps, func(app *pb.AppStatus) bool { return app.App.GetMembers() > 0 }) {
-		return refuse(invalid, "Only apps with members can restart together; for others, use `troupe app stop` and `troupe app start`")
+		return refusal.Invalid("Only apps with members can restart together; for others, use `troupe app stop` and `troupe app start`")
 	}
 	var previous []int32
 	if len(changes) > 0 {

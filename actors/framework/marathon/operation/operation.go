@@ -27,6 +27,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -144,7 +146,7 @@ func (o *operation) plan(planned []*pb.PlannedChange) (refused *pb.Refused) {
 	case pb.StartOperation_DELETE:
 		refused = o.planDelete()
 	default:
-		refused = refuse(invalid, "Unknown kind of operation: %v", o.Request.Kind)
+		refused = refusal.Invalid("Unknown kind of operation: %v", o.Request.Kind)
 	}
 	if refused != nil {
 		return refused
@@ -321,10 +323,8 @@ func (o *operation) next(n int) *Step {
 	return nil
 }
 
-const timeFormat = "2006-01-02T15:04:05.000Z"
-
 // timeText returns a time in the format of versions. Such texts sort chronologically.
-func timeText(t time.Time) string { return t.UTC().Format(timeFormat) }
+func timeText(t time.Time) string { return t.UTC().Format(values.TimeFormat) }
 
 func (o *operation) now() string { return timeText(o.cluster.Now()) }
 
@@ -333,7 +333,7 @@ const instant = time.Millisecond
 
 // hasPassed reports whether a wait that began at a timeText is over. Otherwise, its end is a deadline of the operation.
 func (o *operation) hasPassed(since string, wait time.Duration) bool {
-	then, _ := time.Parse(timeFormat, since)
+	then, _ := time.Parse(values.TimeFormat, since)
 	left := then.Add(wait).Sub(o.cluster.Now())
 	if left > 0 {
 		o.cluster.WakeAfter(left)

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -61,7 +62,7 @@ func (o *operation) cancelConfinement(t *pb.Target) {
 func (o *operation) undoDeployment(r *rollback, part *pb.Part) *pb.Refused {
 	d := o.cluster.Deployment(o.Request.Deployment)
 	if d == nil || len(o.Request.Apps) > 0 || o.Request.Group+o.Request.Version != "" {
-		return refuse(invalid, "Expected only the ID of a deployment in progress")
+		return refusal.Invalid("Expected only the ID of a deployment in progress")
 	}
 	r.isCanceled = true
 	part.Aborts = []*pb.GatedDeployment{{Id: d.GetId()}} // Undoing a restart changes no definition, so it wouldn't replace the deployment.
@@ -87,11 +88,11 @@ func (o *operation) undoApp(r *rollback) *pb.Refused {
 			refused = refuseOnlySecrets([]*pb.Target{restoration(id, false, h.Versions[1].GetVersion(), pb.Target_REQUESTED)}, o.cluster)
 		}
 		if refused != nil || version == "" {
-			return cmp.Or(refused, refuse(invalid, "%s has no earlier version that worked", id))
+			return cmp.Or(refused, refusal.Invalid("%s has no earlier version that worked", id))
 		}
 	}
 	if h.index(version) < 0 {
-		return refuse(notFound, "App '%s' does not exist in version %s", id, version)
+		return refusal.NotFound("App '%s' does not exist in version %s", id, version)
 	}
 	former := h.Versions[h.index(version)]
 	r.requested[id] = restoration(id, false, version, pb.Target_REQUESTED)
