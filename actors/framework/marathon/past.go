@@ -124,7 +124,7 @@ func (m *Marathon) deleteHistory(s *framework.Session, group string) {
 		}
 	}
 	for op := range m.operations.ended.Values() {
-		if !slices.ContainsFunc(operation.Apps(op), func(id string) bool { return !appid.Inside(id, group) }) {
+		if isOperationOf(group, op) {
 			m.forgetOperation(op)
 		}
 	}
@@ -134,4 +134,12 @@ func (m *Marathon) deleteHistory(s *framework.Session, group string) {
 		}
 	}
 	m.journal.Answer(s, m.storedHistory(group))
+}
+
+// isOperationOf reports whether all apps of an operation are in a group. If it has no apps, the groups of its steps count.
+func isOperationOf(group string, op *pb.Operation) bool {
+	if apps := operation.Apps(op); len(apps) > 0 {
+		return !slices.ContainsFunc(apps, func(id string) bool { return !appid.Inside(id, group) })
+	}
+	return !slices.ContainsFunc(operation.Groups(op), func(id string) bool { return id != group && !appid.Inside(id, group) })
 }

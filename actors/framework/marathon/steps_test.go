@@ -60,3 +60,26 @@ func TestPublicationOfSteps(t *testing.T) {
 		t.Errorf("the steps %v are still published", steps)
 	}
 }
+
+// An ended operation without apps belongs to the groups of its steps. The purge of another group must not hide its result.
+func TestPurgeKeepsStepsOfOtherGroups(t *testing.T) {
+	w := &world{t: t, settings: marathon.Config{PublishReferences: true}}
+	w.start(false)
+	w.receive(client, &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Version: version.Reported()}}})
+	step := &references.Step{Kind: references.Step_SET_DEPENDENCIES, Group: "/shop"}
+	w.receive(client, &pb.StartOperation{Steps: []*pb.OperationStep{{Step: step, When: pb.OperationStep_START}}})
+	if started := lastSent[*pb.OperationsFound](w).GetOperations(); len(started) != 1 || started[0].EndedAt == "" {
+		t.Fatalf("got %v, want an ended operation:\n%s", started, &w.out)
+	}
+	remainingAfterPurge := func(group string) int {
+		w.receive(client, &pb.DeleteHistory{Group: group})
+		w.receive(client, &pb.FindOperations{})
+		return len(lastSent[*pb.OperationsFound](w).GetOperations())
+	}
+	if remainingAfterPurge("/other") != 1 {
+		t.Error("the purge of another group has removed the operation")
+	}
+	if remainingAfterPurge("/shop") != 0 {
+		t.Error("the purge of its own group has left the operation")
+	}
+}
