@@ -278,3 +278,20 @@ func (w *world) tend(msg *pb.TendCertificate) *pb.CertificateTended {
 	e.stored[msg.Name.Domain] = stored
 	return stored
 }
+
+// A balancer skips one more check of new instances for every ten balancers, so that about ten of them check each instance.
+func TestBalancersShareChecks(t *testing.T) {
+	for balancers, want := range map[int]uint32{1: 0, 9: 0, 10: 1, 35: 3} {
+		w := &world{t: t}
+		w.start(false)
+		for n := range balancers {
+			host := fmt.Sprint("lb", n)
+			request := &pb.FetchRoutes{Balancer: &pb.Balancer{Host: host, HttpPort: 80}, Wait: durationpb.New(time.Second)}
+			w.receive(actors.PID{Name: "balancer-" + host, Address: self.Address}, request)
+		}
+		w.see(w.rt.Advance(2 * time.Second))
+		if fetched := lastSent[*pb.RoutesFetched](w); fetched == nil || fetched.SkippedChecks != want {
+			t.Errorf("%d balancers: got %v, want %d skipped checks", balancers, fetched, want)
+		}
+	}
+}
