@@ -17,7 +17,7 @@ import (
 // Validate reports errors in a complete definition.
 func (s Settings) Validate(p *refusal.Problems, a *pb.App) {
 	a = withoutAnonymousVolumes(a)
-	validateMinRunningTime(p, a)
+	validateDurationLabel(p, a, pb.MinRunningTimeLabel)
 	validatePolicyLabels(p, a)
 	validatePriority(p, a)
 	validateFiles(p, a)

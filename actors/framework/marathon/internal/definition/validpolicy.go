@@ -21,10 +21,6 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-func validateMinRunningTime(p *refusal.Problems, a *pb.App) {
-	validateDurationLabel(p, a, pb.MinRunningTimeLabel)
-}
-
 func validateDurationLabel(p *refusal.Problems, a *pb.App, label string) {
 	value, given := a.GetLabels()[label]
 	if duration, err := time.ParseDuration(value); given && (err != nil || duration < 0) {
