@@ -79,11 +79,6 @@ func DefineMarathonChange(set *flags.Set) Marathon {
 	return p
 }
 
-// change sends a request, and repeats it if the user accepts the consequences for which Marathon refuses it.
-func (p Marathon) change(ctx context.Context, method, path string, body, result any) error {
-	return p.Consent.Do(ctx, func(ctx context.Context) error { return p.Call(ctx, method, path, body, result) })
-}
-
 // begunDeployment is the response to a change.
 type begunDeployment struct{ DeploymentID string }
 
@@ -98,15 +93,14 @@ func (p Marathon) begin(ctx context.Context, method, path string, body any) (beg
 	if *p.Force || method == http.MethodDelete {
 		query.Set("force", strconv.FormatBool(*p.Force))
 	}
-	err = p.change(ctx, method, path+"?"+query.Encode(), body, &begun)
+	err = p.Consent.Do(ctx, func(ctx context.Context) error { return p.Call(ctx, method, path+"?"+query.Encode(), body, &begun) })
 	return begun, explainConflict(ctx, p.API, err)
 }
 
 // ChangeAndWait makes a change, and waits until its deployment is complete. An app can be deleted during its own deployment.
 func (p Marathon) ChangeAndWait(ctx context.Context, method, path string, body any) error {
 	begun, err := p.begin(ctx, method, path, body)
-	removes := method == http.MethodDelete && !strings.HasPrefix(path, "/v2/deployments/")
-	if locked, is := errors.AsType[*LockedError](err); is && removes && locked.isOwn() {
+	if locked, is := errors.AsType[*LockedError](err); is && method == http.MethodDelete && locked.isOwn() {
 		begun, err = p.withForce().begin(ctx, method, path, body)
 	}
 	if err != nil {

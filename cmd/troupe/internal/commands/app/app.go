@@ -255,7 +255,10 @@ func newAppDeleteCommand() *cobra.Command {
 			return cli.UsageError{Err: errors.New("flag --purge requires --group")}
 		}
 		defer watchReversals(command, way, id)()
-		return changeApp(command, way, id, "DELETE", builtin.AppPath(id, ""), nil)
+		if err := way.ChangeAndWait(command.Context(), http.MethodDelete, builtin.AppPath(id, ""), nil); err != nil {
+			return err
+		}
+		return reportState(command, way, id)
 	})
 	yes = cli.DefineYesForVolumes(command)
 	command.Flag("group").Usage = "delete the group with this ID, and all its apps and pods"

@@ -11,14 +11,6 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// changeApp is like change for a command, which then prints the state of the app.
-func changeApp(command *cobra.Command, p apps.Marathon, id, method, path string, body any) error {
-	if err := p.ChangeAndWait(command.Context(), method, path, body); err != nil {
-		return err
-	}
-	return reportState(command, p, id)
-}
-
 // reportState prints the state of an app after a change.
 func reportState(command *cobra.Command, p apps.Marathon, id string) error {
 	if *p.Quiet {
