@@ -168,7 +168,6 @@ func cancelAdvice(d *pb.Deployment) string {
 // LockedError is the rejection of a change because of deployments in progress.
 type LockedError struct {
 	error
-	ids         []string
 	deployments []*pb.Deployment // as far as they still exist
 }
 
@@ -181,21 +180,18 @@ func (l *LockedError) isOwn() bool {
 // is waiting for.
 func explainConflict(ctx context.Context, client marathonapi.Client, refused error) error {
 	conflict, is := errors.AsType[*builtin.Refusal](refused)
-	if _, isExplained := errors.AsType[*LockedError](refused); !is || isExplained || len(conflict.Deployments) == 0 {
+	if !is || len(conflict.Deployments) == 0 {
 		return refused
 	}
-	locked := &LockedError{error: refused}
+	var ids []string
 	for _, d := range conflict.Deployments {
-		locked.ids = append(locked.ids, d.ID)
+		ids = append(ids, d.ID)
 	}
-	return explainLock(ctx, client, locked)
-}
-
-func explainLock(ctx context.Context, client marathonapi.Client, locked *LockedError) error {
+	locked := &LockedError{error: refused}
 	all, _ := client.Deployments(ctx) // Marathon's message is sufficient.
 	text := "another deployment is in progress"
 	for _, d := range all {
-		if !slices.Contains(locked.ids, d.GetId()) {
+		if !slices.Contains(ids, d.GetId()) {
 			continue
 		}
 		locked.deployments = append(locked.deployments, d)

@@ -165,9 +165,6 @@ func (p planner) checkRevocable(stored []change) error {
 // withStoredSecrets extends the error of a deployment that hasn't begun. It names the secrets of these services that already have their new
 // values.
 func withStoredSecrets(failure error, services, stored []change) error {
-	if failure == nil {
-		return nil
-	}
 	for _, name := range replacedSecrets(stored) {
 		if !slices.ContainsFunc(services, func(c change) bool { return slices.Contains(c.definition.secretNames(), name) }) {
 			continue
