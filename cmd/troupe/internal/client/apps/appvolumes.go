@@ -18,8 +18,8 @@ func NamedVolumes(ctx context.Context, client marathonapi.Client, app marathonap
 	return slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return !slices.Contains(v.Apps, app.GetId()) }), err
 }
 
-// OwnVolumesAt returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
-func OwnVolumesAt(ctx context.Context, client marathonapi.Client, id string, pod bool) (volumes []string, err error) {
+// OwnVolumes returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
+func OwnVolumes(ctx context.Context, client marathonapi.Client, id string, pod bool) (volumes []string, err error) {
 	add := func(host string, local []*pb.LocalVolume) {
 		for _, volume := range local {
 			volumes = append(volumes, volume.GetContainerPath()+" on "+host)
@@ -42,9 +42,4 @@ func OwnVolumesAt(ctx context.Context, client marathonapi.Client, id string, pod
 		return nil, nil
 	}
 	return volumes, err
-}
-
-// OwnVolumes returns the persistent volumes that are deleted with an app or a pod, such as "data on host1".
-func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string, error) {
-	return OwnVolumesAt(ctx, d.API, id, pod)
 }

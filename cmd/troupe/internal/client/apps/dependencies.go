@@ -68,13 +68,12 @@ func (c *Change) sharers(ctx context.Context) []marathonapi.App {
 	return c.sharing
 }
 
-// FailedStepsOf returns the optional release steps that have failed in complete parts, with the reasons, by ID.
-func (c *Change) FailedStepsOf(ctx context.Context, parts ...*pb.Part) (map[string]string, error) {
+// FailedStepsOf returns the optional release steps that have failed in a complete part, with the reasons, by ID.
+func (c *Change) FailedStepsOf(ctx context.Context, part *pb.Part) (map[string]string, error) {
 	runs, err := c.Runs(ctx, "")
 	failed := map[string]string{}
 	for _, run := range runs {
-		hasRun := func(part *pb.Part) bool { return part.DeploymentId == run.DeploymentId && part.DeploymentId != "" }
-		if run.State == "failed" && slices.ContainsFunc(parts, hasRun) {
+		if run.State == "failed" && part.DeploymentId != "" && run.DeploymentId == part.DeploymentId {
 			failed[run.AppId] = cli.Printable(text.FirstLine(run.Message))
 		}
 	}

@@ -126,7 +126,7 @@ func (p purge) printSnapshots(ctx context.Context, out io.Writer) {
 func (p purge) confirm(ctx context.Context, out io.Writer, members []*apps.Definition, listed []purgeItem) error {
 	lines := []string{"This permanently deletes the group " + cli.Printable(p.group) + ":"}
 	for _, one := range members {
-		volumes, err := apps.OwnVolumesAt(ctx, p.marathon, one.ID, one.Pod)
+		volumes, err := apps.OwnVolumes(ctx, p.marathon, one.ID, one.Pod)
 		if err != nil {
 			return err
 		}

@@ -177,7 +177,7 @@ func (p planner) checkServices(ctx context.Context, saved *savedPlan) error {
 		case comparedVersion(now) != c.Version:
 			all = append(all, errOutdated(c.ID))
 		default:
-			volumes, err := apps.OwnVolumes(ctx, p.marathon, c.ID, c.Kind == pod)
+			volumes, err := apps.OwnVolumes(ctx, p.marathon.API, c.ID, c.Kind == pod)
 			if err == nil && (len(volumes) > len(c.OwnVolumes) || len(without(volumes, c.OwnVolumes)) > 0) {
 				err = fmt.Errorf("%s has volumes that the plan hasn't shown, and its removal would delete them; run `troupe plan` again", c.ID)
 			}

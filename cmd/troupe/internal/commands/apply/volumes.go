@@ -24,7 +24,7 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 		if c.Action != remove || c.Kind != app && c.Kind != pod {
 			continue
 		}
-		if c.Volumes, err = apps.OwnVolumes(ctx, p.marathon, c.ID, c.Kind == pod); err != nil {
+		if c.Volumes, err = apps.OwnVolumes(ctx, p.marathon.API, c.ID, c.Kind == pod); err != nil {
 			return err
 		} else if c.Volumes != nil {
 			c.Consequences = append(c.Consequences, effects.Deletion(c.ID, strings.Join(c.Volumes, ", ")))
