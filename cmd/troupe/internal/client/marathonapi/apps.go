@@ -189,9 +189,7 @@ type Pod struct {
 		Status, AgentHostname string
 		LocalVolumes          []*pb.LocalVolume
 	}
-	TerminationHistory []struct{ Message string }
-	Rollout            *pb.Rollout   // with EmbedRollout
-	Diagnosis          *pb.Diagnosis // with EmbedDiagnosis
+	Diagnosis *pb.Diagnosis // with EmbedDiagnosis
 }
 
 // Pods returns the states of all pods.
