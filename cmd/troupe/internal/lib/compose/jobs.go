@@ -51,12 +51,8 @@ func (p *Project) stored(service string) object {
 
 // variableOf returns the value of a job's variable; empty if it has none.
 func variableOf(job object, name string) string {
-	for _, variable := range listAt(job, "environmentVariables") {
-		if value, _ := field(variable, "value").(string); field(variable, "name") == name {
-			return value
-		}
-	}
-	return ""
+	value, _ := jobVariable(job, name)["value"].(string)
+	return value
 }
 
 // job returns the definition for a service with a schedule.
