@@ -207,14 +207,8 @@ func (l *Logins) Redeem(text string) Principal {
 	return code.who
 }
 
-// ForService returns a token with which a master forwards requests of a user to a service. Only the service, which has
-// this secret, accepts it. ok is false if the service's principal has no credential.
-func (l *Logins) ForService(service, user string) (token string, ok bool) {
-	return l.forService(service, user, "")
-}
-
-// forService returns a token that is only valid together with this value of grantsHeader. Services of earlier versions,
-// which would ignore the header, therefore reject it.
+// forService returns a token with which a master forwards requests of a user to a service. Only the service, which has
+// this secret, accepts it, and only together with this value of grantsHeader. ok is false if the service's principal has no credential.
 func (l *Logins) forService(service, user, grants string) (token string, ok bool) {
 	if l == nil {
 		return "", false
@@ -229,7 +223,7 @@ func (l *Logins) forService(service, user, grants string) (token string, ok bool
 	return token, err == nil
 }
 
-// ServiceTokens verifies the tokens of ForService in the service with this secret.
+// ServiceTokens verifies the tokens of Logins.forService in the service with this secret.
 type ServiceTokens struct{ secret []byte }
 
 // NewServiceTokens returns the authenticator for the service with this secret.

@@ -176,12 +176,12 @@ func (g *Guard) Again(r *http.Request, endpoint string) (who rights.Set, valid b
 	return rightsOf(g.Authorizer, principal, rule.Within), true
 }
 
-// ForService returns a token for requests to a service on behalf of a user. See Logins.ForService.
-func (g *Guard) ForService(service, user string) (token string, ok bool) {
+// ForService returns a token for a master's own requests to a service, which have the service's principal.
+func (g *Guard) ForService(service string) (token string, ok bool) {
 	if g == nil {
 		return "", false
 	}
-	return g.Logins.ForService(service, user)
+	return g.Logins.forService(service, service, "")
 }
 
 // IsClosed reports whether some requests require authentication.

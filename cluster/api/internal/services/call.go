@@ -77,10 +77,8 @@ func (d *Directory) authorize(header http.Header, client *http.Request, to acces
 		defer done()
 		return d.Access.Forward(admitted, &http.Request{Header: header}, to.Principal)
 	}
-	if d.Access != nil {
-		if token, ok := d.Access.Logins.ForService(to.Principal, to.Principal); ok {
-			header.Set("Authorization", "Bearer "+token)
-		}
+	if token, ok := d.Access.ForService(to.Principal); ok {
+		header.Set("Authorization", "Bearer "+token)
 	}
 	return nil
 }
