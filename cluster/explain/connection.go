@@ -81,6 +81,11 @@ func (c *connectionCheck) fail(cause, advice, format string, args ...any) bool {
 	return false
 }
 
+// update returns the command that changes the client. Its ID is absolute, so it can't be taken for a flag.
+func (c *connectionCheck) update(flag string) string {
+	return text.ShellLine("troupe", "app", "update", c.From, flag)
+}
+
 func (c *connectionCheck) confinement() bool {
 	const lift = "an admin of / can set `confined: false` for the app (in a Compose file: in `x-troupe`)."
 	switch address, _ := netip.ParseAddr(c.Name); {
@@ -103,7 +108,7 @@ func (c *connectionCheck) network(network *routing.Network) bool {
 		return c.fail("no_services", "This is normal if no app is on the network; tasks of other frameworks can't be checked. Otherwise, see `troupe trouble`.",
 			"Marathon has not sent its apps to the leading master; routers use the ones that they know")
 	case c.table.Services[c.From] == nil:
-		return c.fail("not_on_network", "Run `"+command("app", "update", c.From)+" --network="+routing.Name+"`.", "%s is not an app on the network %s", c.From, routing.Name)
+		return c.fail("not_on_network", "Run `"+c.update("--network="+routing.Name)+"`.", "%s is not an app on the network %s", c.From, routing.Name)
 	}
 	return true
 }
@@ -116,7 +121,7 @@ func (c *connectionCheck) name(who rights.Set) bool {
 	for _, other := range c.table.Named(c.Name) {
 		if who.Level(other.Id) >= rights.Viewer {
 			shared := strings.Join(append(slices.Clip(groups), other.Groups[0]), ",")
-			return c.fail("other_group", "To let it join that group, run `"+command("app", "update", c.From)+" "+text.ShellLine("--network_groups="+shared)+"`.",
+			return c.fail("other_group", "To let it join that group, run `"+c.update("--network_groups="+shared)+"`.",
 				"%s is %s in the group %s, but %s reaches only %s", c.Name, other.Id, strings.Join(other.Groups, ", "), c.From, strings.Join(routing.Visible(groups), ", "))
 		}
 	}
