@@ -140,7 +140,7 @@ func (s *snapshot) unattendedApps(f *view.Framework) (found []*trouble.Trouble) 
 
 // appOf returns the ID of a task's app; empty if the task doesn't belong to Marathon.
 func appOf(task *view.Task) string {
-	if !strings.Contains(task.GetTaskId().GetValue(), ".instance-") {
+	if id := task.GetTaskId().GetValue(); !strings.Contains(id, ".instance-") || strings.HasPrefix(id, secrets.JobPrefix) {
 		return ""
 	}
 	return view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task.Task}}.App()

@@ -22,3 +22,10 @@ func TestOnlyConnectedAgentsGetSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestArgumentsOfJobNameNoApp(t *testing.T) {
+	task := &mesos.Task{Name: new("ChronosTask:backup"), TaskId: &mesos.TaskID{Value: new("ct:1:0:backup:--host=db.instance-1")}}
+	if kind, id := definitionOf(task); kind != "job" || id != "backup" {
+		t.Errorf("the task belongs to the %s %s, want the job backup", kind, id)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // Self returns the agent's last description of itself. It is never nil.
@@ -261,7 +262,8 @@ func (t TaskRun) Sandbox() string {
 
 // App returns the path of the Marathon app or pod, the name of the Chronos job, or otherwise the name of the task.
 func (t TaskRun) App() string {
-	if path, _, ofMarathon := strings.Cut(t.Task.TaskId.GetValue(), ".instance-"); ofMarathon {
+	// The ID of a job's task ends with its arguments, which can contain anything.
+	if path, _, found := strings.Cut(t.Task.TaskId.GetValue(), ".instance-"); found && !strings.HasPrefix(path, secrets.JobPrefix) {
 		return "/" + strings.ReplaceAll(path, "_", "/")
 	}
 	return strings.TrimPrefix(t.Task.GetName(), chronos.TaskPrefix)
