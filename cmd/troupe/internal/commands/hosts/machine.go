@@ -62,9 +62,6 @@ func (m *machine) lacks(address string) bool {
 
 func (m *machine) isBehindNAT() bool { return m.setting("agent", "behind_nat") == "true" }
 
-// keepsRecords reports whether the installed version has `troupe join --update` and `troupe revoke --removed`.
-func (m *machine) keepsRecords() bool { return m.facts["records"] == "yes" }
-
 // inspection prints named values, and ends each with a null character.
 const inspection = `
 fact() { name=$1; shift; printf %s= "$name"; "$@" 2> /dev/null || true; printf '\0'; }
@@ -75,7 +72,6 @@ fact boot cat /proc/sys/kernel/random/boot_id
 fact authority cat /etc/troupe/ssl/ca.crt
 if [ -s /etc/troupe/ssl/host.key ]; then fact certificate cat /etc/troupe/ssl/host.crt; fi
 fact joined cat /etc/troupe/name
-fact records sh -c 'troupe join --update --help > /dev/null && echo yes'
 fact key ls /etc/troupe/ssl/ca.key
 fact master systemctl is-active troupe-master
 fact enabled systemctl is-enabled troupe-master

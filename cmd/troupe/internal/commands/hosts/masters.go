@@ -76,7 +76,7 @@ data=$(data_dir master)
 `
 
 	joinCluster = `
-printf %s "$token" | troupe join "$master" --token=- --again --private="$private" ${update:+--update} 2>&1
+printf %s "$token" | troupe join "$master" --token=- --again --private="$private" --update 2>&1
 `
 )
 
@@ -100,9 +100,6 @@ func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster,
 	values, err := invitation(ctx, inviter, asMaster, private)
 	if err != nil {
 		return err
-	}
-	if m.keepsRecords() {
-		values["update"] = "true"
 	}
 	script := stopMaster + joinCluster
 	if m.authority == "" { // On an existing host, the operator may have disabled the balancer.
@@ -153,9 +150,7 @@ func (c *cluster) demote(ctx context.Context, leader, h *host) error {
 	if err != nil {
 		return err
 	}
-	if values["member"] = h.master.GetAddress(); h.machine.keepsRecords() {
-		values["update"] = "true"
-	}
+	values["member"] = h.master.GetAddress()
 	_, err = h.machine.Change(ctx, resign, values)
 	return err
 }

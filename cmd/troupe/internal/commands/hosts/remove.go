@@ -331,11 +331,8 @@ func (r *removal) revoke(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	values := remote.Values{"host": r.leaving.address}
-	if master.machine.keepsRecords() {
-		values = remote.Values{"host": cmp.Or(r.leaving.record.GetName(), r.leaving.address), "removed": "true"}
-	}
-	output, err := master.machine.Run(ctx, `troupe revoke ${removed:+--removed} -- "$host" 2>&1`, values)
+	values := remote.Values{"host": cmp.Or(r.leaving.record.GetName(), r.leaving.address)}
+	output, err := master.machine.Run(ctx, `troupe revoke --removed -- "$host" 2>&1`, values)
 	if err != nil {
 		return fmt.Errorf("revoke the credentials on %w", err)
 	}

@@ -154,7 +154,7 @@ func (a *addition) rejoin(ctx context.Context, h *host) error {
 func (a *addition) updateNames(ctx context.Context) error {
 	for _, m := range a.machines {
 		h := a.hostOf(m)
-		if h == nil || h.record == nil || !m.keepsRecords() || m.name == h.record.Hostname && m.facts["joined"] == h.name {
+		if h == nil || h.record == nil || m.name == h.record.Hostname && m.facts["joined"] == h.name {
 			continue
 		}
 		output, err := m.Change(ctx, "troupe join --update", nil)
