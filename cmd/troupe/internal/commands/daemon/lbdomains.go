@@ -91,6 +91,7 @@ func (f *balancerFlags) checkBuiltin() error {
 	errs := []error{
 		when(f.options.HTTP == 0 || f.options.HTTPS == 0, "flags --http_port and --https_port can't be 0 with --proxy=builtin"),
 		when(f.domains.maxConnections < 10 || f.domains.maxConnections > 1<<24, "flag --max_connections=%d: expected 10 to %d", f.domains.maxConnections, 1<<24),
+		when(f.isDirect() && len(f.marathons) == 0, "flag --marathon: expected http://host:port"),
 	}
 	for _, name := range []string{
 		"group", "haproxy_config", "haproxy", "command", "health_check", "strict_mode", "dont_bind_http_https", "templates", "template_labels",
@@ -102,12 +103,15 @@ func (f *balancerFlags) checkBuiltin() error {
 	return errors.Join(errs...)
 }
 
+// isDirect reports whether the feed connects to the addresses in --marathon instead of the leading master.
+func (f *balancerFlags) isDirect() bool { return f.set.Changed("marathon") && !f.set.Changed("master") }
+
 // feed returns the source of routes and certificates. It reaches Marathon through the leading master, unless only
 // --marathon is set. It sends only the credential of a balancer, whichever one it is given.
 func (f *balancerFlags) feed(log zerolog.Logger) (*balancer.Feed, error) {
 	d := f.domains
 	feed := &balancer.Feed{Host: displayName("localhost"), Name: net.JoinHostPort(f.options.Listener, strconv.Itoa(int(f.options.HTTP))), Transient: isTask(), Dir: d.workDir, Log: log}
-	direct := f.set.Changed("marathon") && !f.set.Changed("master")
+	direct := f.isDirect()
 	if !direct {
 		if _, err := d.master.Find(); err != nil {
 			return nil, err

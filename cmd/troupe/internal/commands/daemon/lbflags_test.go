@@ -4,6 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/troupe-project/troupe/cmd/internal/flags"
 )
 
 // Command lines of marathon-lb work without changes.
@@ -41,6 +45,19 @@ func TestInvalidBalancerFlags(t *testing.T) {
 		command.SetArgs(slices.Concat(strings.Fields(line), []string{"--quiet"}))
 		if err := command.Execute(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", line, err, want)
+		}
+	}
+}
+
+// An unset variable in a script leaves the built-in proxy without an address of Marathon.
+func TestBuiltinProxyWithEmptyMarathon(t *testing.T) {
+	for value, isValid := range map[string]bool{"": false, ",": false, "http://one:8080": true} {
+		f := newBalancerFlags(flags.On(pflag.NewFlagSet("lb", pflag.ContinueOnError)))
+		if err := f.set.Parse([]string{"--proxy=builtin", "--marathon=" + value}); err != nil {
+			t.Fatal(err)
+		}
+		if err := f.checkBuiltin(); (err == nil) != isValid {
+			t.Errorf("--marathon=%s: got %v", value, err)
 		}
 	}
 }
