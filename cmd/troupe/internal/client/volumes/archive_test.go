@@ -25,8 +25,8 @@ func TestOvertakenRestore(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	marathon := marathonapi.Of(cli.Service{Address: server.Listener.Addr().String()})
-	if _, err := RestoreArchive(t.Context(), marathon, "/data", marathonapi.VolumeSettings{}, nil); err == nil || !strings.Contains(err.Error(), "another restore of it has begun") {
+	c := Client{Client: marathonapi.Of(cli.Service{Address: server.Listener.Addr().String()})}
+	if _, err := c.RestoreVolume(t.Context(), "/data", marathonapi.VolumeSettings{}, nil); err == nil || !strings.Contains(err.Error(), "another restore of it has begun") {
 		t.Errorf("got %v", err)
 	}
 }

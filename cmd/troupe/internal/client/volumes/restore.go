@@ -17,11 +17,6 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 )
 
-// RestoreArchive creates a named volume with the files of a tar archive. If the volume exists, it is replaced.
-func RestoreArchive(ctx context.Context, marathon marathonapi.Client, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
-	return Client{Client: marathon}.RestoreVolume(ctx, name, settings, archive)
-}
-
 // beginRestore is a request that adds a generation.
 type beginRestore func(context.Context, string, marathonapi.VolumeSettings) (marathonapi.Volume, error)
 

@@ -84,7 +84,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		return errors.New("it was created meanwhile, and is not replaced")
 	}
 	if volume.Folder == "" {
-		if _, err = volumes.RestoreArchive(ctx, marathon, name, marathonapi.VolumeSettings{Host: volume.AgentID}, nil); err != nil {
+		if _, err = p.volumeClient().RestoreVolume(ctx, name, marathonapi.VolumeSettings{Host: volume.AgentID}, nil); err != nil {
 			return fmt.Errorf("%w; to continue without the files in %s on %s, first run `troupe volume create %s --host=HOST`", err, volume.HostPath, volume.Host, name)
 		}
 		return nil
@@ -94,7 +94,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		return err
 	}
 	return withArchive(volume.Folder, func(archive io.Reader) error {
-		_, err := volumes.RestoreArchive(ctx, marathon, name, settings, archive)
+		_, err := p.volumeClient().RestoreVolume(ctx, name, settings, archive)
 		return err
 	})
 }
