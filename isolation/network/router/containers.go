@@ -57,7 +57,7 @@ func (k *kernel) setAttachments(attachments []*local.Attachment) {
 	}
 	for _, port := range k.filter.setContainers(isInternal, published) {
 		port.address = k.uplink.address
-		k.flows.restrict(port, nil)
+		k.flows.restrict(port)
 	}
 	k.containers = containers{attachments: attachments, ports: ports, published: k.containers.published && slices.Equal(ports, k.containers.ports)}
 }

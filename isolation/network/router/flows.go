@@ -42,6 +42,8 @@ type flows struct {
 
 	mu      sync.Mutex
 	pending *staleFlows
+	// targets contains the current targets of each virtual address. They can change until a search has read all connections.
+	targets map[netip.Addr][]netip.Addr
 	// contacted contains the members in the open connections of the last search, and those with traffic since then; nil if they are unknown.
 	// The address of this router stands for all members of its host.
 	contacted addressSet
@@ -51,7 +53,11 @@ type addressSet map[netip.Addr]bool
 
 // staleFlows describes the flows that a search ends.
 type staleFlows struct {
-	remaining, evictions remainingTargets
+	// restricted contains the destinations that have lost a target.
+	restricted map[destination]bool
+	// evictions contains the last targets of exclusive services, by virtual address. These keep their connections even if the service has
+	// no current target.
+	evictions map[netip.Addr][]netip.Addr
 	// removed contains the members whose connections are reset.
 	removed map[netip.Addr]bool
 	// The flows belong to these members, unless anyMember is set.
@@ -59,14 +65,14 @@ type staleFlows struct {
 	anyMember bool
 }
 
-type remainingTargets map[destination][]netip.Addr
-
 func newStaleFlows() *staleFlows {
-	return &staleFlows{remaining: remainingTargets{}, evictions: remainingTargets{}, removed: map[netip.Addr]bool{}, members: addressSet{}}
+	return &staleFlows{
+		restricted: map[destination]bool{}, evictions: map[netip.Addr][]netip.Addr{}, removed: map[netip.Addr]bool{}, members: addressSet{},
+	}
 }
 
 func newFlows() *flows {
-	return &flows{unwritten: newStaleFlows(), pending: newStaleFlows(), wake: make(chan struct{}, 1)}
+	return &flows{unwritten: newStaleFlows(), pending: newStaleFlows(), targets: map[netip.Addr][]netip.Addr{}, wake: make(chan struct{}, 1)}
 }
 
 // run searches after each call of clean that needs it.
@@ -77,10 +83,10 @@ func (f *flows) run(space namespace, log zerolog.Logger) {
 		if stale == nil {
 			continue
 		}
-		s, began := &search{staleFlows: stale, contacted: addressSet{}}, time.Now()
+		s, began := f.newSearch(stale), time.Now()
 		err := space.do(func() error {
 			_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, s)
-			return errors.Join(err, resetConnections(s.established, s.removed, s.evictions))
+			return errors.Join(err, s.resetConnections())
 		})
 		if f.addContacts(s.contacted, err == nil); err != nil {
 			log.Warn().Err(err).Msg("failed to end the flows to removed instances")
@@ -115,29 +121,35 @@ func (f *flows) addContacts(members addressSet, isComplete bool) {
 	}
 }
 
-// restrict marks the flows to a destination for deletion, except those with one of the targets. lost contains the former targets; empty
-// if they are unknown.
-func (f *flows) restrict(to destination, targets []netip.Addr, lost ...netip.Addr) {
-	f.unwritten.remaining[to], f.unwritten.anyMember = targets, f.unwritten.anyMember || len(lost) == 0
+// setTargets must be called before the filter gets the targets, so that no search ends the flows to them.
+func (f *flows) setTargets(virtual netip.Addr, targets []netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(targets) == 0 {
+		delete(f.targets, virtual)
+	} else {
+		f.targets[virtual] = targets
+	}
+}
+
+func (f *flows) isTarget(virtual, target netip.Addr) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Contains(f.targets[virtual], target)
+}
+
+// restrict marks the flows to a destination for deletion, except those with a current target of a virtual address. lost contains the
+// former targets; empty if they are unknown.
+func (f *flows) restrict(to destination, lost ...netip.Addr) {
+	f.unwritten.restricted[to], f.unwritten.anyMember = true, f.unwritten.anyMember || len(lost) == 0
 	for _, target := range lost {
 		f.unwritten.members[target] = true
 	}
 }
 
-// spare keeps a search that is already due from ending the flows to the current targets of a destination.
-func (f *flows) spare(to destination, targets []netip.Addr) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, remaining := range []remainingTargets{f.unwritten.remaining, f.pending.remaining} {
-		if _, isMarked := remaining[to]; isMarked {
-			remaining[to] = targets
-		}
-	}
-}
-
-// evict marks the connections through a virtual address for a reset, except those with one of the targets.
+// evict marks the connections through a virtual address for a reset, except those with one of these or the current targets.
 func (f *flows) evict(virtual netip.Addr, targets []netip.Addr) {
-	f.unwritten.evictions[destination{address: virtual}], f.unwritten.anyMember = targets, true
+	f.unwritten.evictions[virtual], f.unwritten.anyMember = targets, true
 }
 
 // setRemoved marks the connections of a member for a reset, or undoes this for a new member with its address.
@@ -158,7 +170,7 @@ func (f *flows) hasMarks() bool { return f.unwritten.anyMember || len(f.unwritte
 func (f *flows) clean() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.Copy(f.pending.remaining, f.unwritten.remaining)
+	maps.Copy(f.pending.restricted, f.unwritten.restricted)
 	maps.Copy(f.pending.evictions, f.unwritten.evictions)
 	maps.Copy(f.pending.removed, f.unwritten.removed)
 	maps.Copy(f.pending.members, f.unwritten.members)
@@ -173,8 +185,13 @@ func (f *flows) clean() {
 // search is one pass over all flows. It selects those to delete, and collects their members and the established TCP connections.
 type search struct {
 	*staleFlows
+	flows       *flows
 	contacted   addressSet
 	established []*netlink.ConntrackFlow
+}
+
+func (f *flows) newSearch(stale *staleFlows) *search {
+	return &search{staleFlows: stale, flows: f, contacted: addressSet{}}
 }
 
 // MatchConntrackFlow implements netlink.CustomConntrackFilter.
@@ -191,16 +208,26 @@ func (s *search) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	if ok && tcp.State == nl.TCP_CONNTRACK_ESTABLISHED {
 		s.established = append(s.established, flow)
 	}
-	return (flow.Forward.Protocol != unix.IPPROTO_TCP || ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT) && s.remaining.excludes(flow)
+	return (flow.Forward.Protocol != unix.IPPROTO_TCP || ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT) && s.hasLostTarget(flow)
 }
 
-// excludes reports whether a flow leads to a target that its destination no longer has.
-func (r remainingTargets) excludes(flow *netlink.ConntrackFlow) bool {
-	address, _ := netip.AddrFromSlice(flow.Forward.DstIP.To4())
-	target, _ := netip.AddrFromSlice(flow.Reverse.SrcIP.To4())
-	targets, changed := r[destination{address: address}]
-	if !changed {
-		targets, changed = r[destination{address, flow.Forward.Protocol, flow.Forward.DstPort}]
-	}
-	return changed && !slices.Contains(targets, target)
+// hasLostTarget reports whether a flow leads to a target that its destination no longer has.
+func (s *search) hasLostTarget(flow *netlink.ConntrackFlow) bool {
+	address, target := translationOf(flow)
+	port := destination{address, flow.Forward.Protocol, flow.Forward.DstPort}
+	return (s.restricted[destination{address: address}] || s.restricted[port]) && !s.flows.isTarget(address, target)
+}
+
+// isEvicted reports whether a flow leads to a former target of an exclusive service.
+func (s *search) isEvicted(flow *netlink.ConntrackFlow) bool {
+	address, target := translationOf(flow)
+	kept, isMarked := s.evictions[address]
+	return isMarked && !slices.Contains(kept, target) && !s.flows.isTarget(address, target)
+}
+
+// translationOf returns the address to which the client has sent a flow, and the one that responds.
+func translationOf(flow *netlink.ConntrackFlow) (address, target netip.Addr) {
+	address, _ = netip.AddrFromSlice(flow.Forward.DstIP.To4())
+	target, _ = netip.AddrFromSlice(flow.Reverse.SrcIP.To4())
+	return address, target
 }

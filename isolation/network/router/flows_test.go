@@ -19,14 +19,14 @@ func TestSearchesNeedContact(t *testing.T) {
 			t.Fatalf("%s: search for %+v, want one: %v", what, stale, want)
 		}
 		if stale != nil { // It finds a connection from the router of the far host to the near member.
-			s := &search{staleFlows: stale, contacted: addressSet{}}
+			s := f.newSearch(stale)
 			s.MatchConntrackFlow(&netlink.ConntrackFlow{Forward: netlink.IPTuple{SrcIP: routerOf(far).AsSlice()}, Reverse: netlink.IPTuple{SrcIP: near.AsSlice()}})
 			f.addContacts(s.contacted, true)
 		}
 	}
 	for _, remove := range []func(netip.Addr){
 		func(member netip.Addr) { f.setRemoved(member, true) },
-		func(target netip.Addr) { f.restrict(destination{address: virtual}, nil, target) },
+		func(target netip.Addr) { f.restrict(destination{address: virtual}, target) },
 	} {
 		f.addContacts(nil, false)
 		remove(far)
@@ -44,24 +44,50 @@ func TestSearchesNeedContact(t *testing.T) {
 		remove(far)
 		expect("a member of this host", true)
 	}
-	f.restrict(destination{address: virtual}, nil)
+	f.restrict(destination{address: virtual})
 	expect("unknown former targets", true)
 	f.evict(virtual, []netip.Addr{far})
 	expect("a new primary", true)
 }
 
+func flowTo(virtual, target netip.Addr) *netlink.ConntrackFlow {
+	flow := &netlink.ConntrackFlow{}
+	flow.Forward.DstIP, flow.Reverse.SrcIP = virtual.AsSlice(), target.AsSlice()
+	return flow
+}
+
+// A service can get a target after the search for its stale flows has begun.
 func TestSearchSparesLaterTargets(t *testing.T) {
-	f, service := newFlows(), destination{address: netip.MustParseAddr("10.111.192.1")}
+	f, virtual := newFlows(), netip.MustParseAddr("10.111.192.1")
 	former, later := netip.MustParseAddr("10.108.1.2"), netip.MustParseAddr("10.108.2.2")
-	f.restrict(service, nil)
+	f.restrict(destination{address: virtual})
 	f.clean()
-	f.spare(service, []netip.Addr{later})
-	stale := f.take()
+	s := f.newSearch(f.take())
+	f.setTargets(virtual, []netip.Addr{later})
 	for target, want := range map[netip.Addr]bool{former: true, later: false} {
-		flow := &netlink.ConntrackFlow{}
-		flow.Forward.DstIP, flow.Reverse.SrcIP = service.address.AsSlice(), target.AsSlice()
-		if ends := stale.remaining.excludes(flow); ends != want {
+		if ends := s.MatchConntrackFlow(flowTo(virtual, target)); ends != want {
 			t.Errorf("the search ends the flow to %s: %v", target, ends)
 		}
 	}
+}
+
+func TestEvictionSparesLaterTargets(t *testing.T) {
+	f, virtual := newFlows(), netip.MustParseAddr("10.111.192.1")
+	former, primary, later := netip.MustParseAddr("10.108.1.2"), netip.MustParseAddr("10.108.2.2"), netip.MustParseAddr("10.108.3.2")
+	f.setTargets(virtual, []netip.Addr{primary})
+	f.evict(virtual, []netip.Addr{primary})
+	f.clean()
+	s := f.newSearch(f.take())
+	expect := func(target netip.Addr, want bool) {
+		t.Helper()
+		if resets := s.isEvicted(flowTo(virtual, target)); resets != want {
+			t.Errorf("the search resets the connection to %s: %v", target, resets)
+		}
+	}
+	f.setTargets(virtual, nil)
+	expect(former, true)
+	expect(primary, false)
+	f.setTargets(virtual, []netip.Addr{later})
+	expect(former, true)
+	expect(later, false)
 }

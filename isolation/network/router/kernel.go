@@ -111,10 +111,10 @@ func (k *kernel) change(change *local.ChangeKernel) {
 				targets = append(targets, target)
 			}
 		}
-		k.flows.spare(destination{address: virtual}, targets)
+		k.flows.setTargets(virtual, targets)
 		// A new process doesn't know which targets the previous one had.
 		if lost := k.filter.setTargets(virtual, targets); len(lost) > 0 || change.All {
-			k.flows.restrict(destination{address: virtual}, targets, lost...)
+			k.flows.restrict(destination{address: virtual}, lost...)
 		}
 		if service.Exclusive && len(targets) > 0 {
 			k.flows.evict(virtual, targets)

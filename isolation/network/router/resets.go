@@ -19,17 +19,17 @@ import (
 // resetMark differs from the marks that connections get for their classes.
 const resetMark = 1<<32 - 1
 
-// resetConnections resets the established TCP connections of removed members, and both ends of those that evictions exclude. It
-// runs in the namespace.
-func resetConnections(established []*netlink.ConntrackFlow, removed map[netip.Addr]bool, evictions remainingTargets) error {
+// resetConnections resets the established TCP connections of removed members, and both ends of evicted ones. It runs in the namespace.
+func (s *search) resetConnections() error {
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(socket)
-	for _, flow := range established {
+	for _, flow := range s.established {
+		isEvicted := s.isEvicted(flow)
 		for _, direction := range []netlink.IPTuple{flow.Forward, flow.Reverse} {
-			if sender, _ := netip.AddrFromSlice(direction.SrcIP.To4()); !removed[sender] && !evictions.excludes(flow) {
+			if sender, _ := netip.AddrFromSlice(direction.SrcIP.To4()); !s.removed[sender] && !isEvicted {
 				continue
 			}
 			flow.Mark, flow.ProtoInfo = resetMark, nil
