@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,8 +48,6 @@ type Options struct {
 	StallTimeout time.Duration
 	// Collector removes images if a pull finds the disk full; nil: the zero value.
 	Collector *Collector
-	// Excluded contains the names of images that are never removed. Open adds them to those of the Collector.
-	Excluded []string
 	// Egress limits the addresses to which the pulls of confined containers connect.
 	Egress egress.Policy
 	// Masters sends the requests for pushed images; nil: they can't be used.
@@ -111,7 +108,6 @@ func Open(options Options) (*Store, error) {
 	}
 	options.StallTimeout = cmp.Or(options.StallTimeout, time.Minute)
 	options.Collector = cmp.Or(options.Collector, &Collector{Log: options.Log})
-	options.Collector.Excluded = slices.Concat(options.Collector.Excluded, options.Excluded)
 	s := &Store{options: options, masters: NewMasters(options.Masters, options.Log)}
 	s.registries.Policy, s.registries.Configured = options.Egress, s.configuredRegistries
 	var err error
