@@ -2,8 +2,7 @@
 // runs one probe and returns its raw result. The executor that sent it interprets the result and schedules the next
 // probe.
 //
-//	result := check.Run(ctx, &local.RunCheck{Tcp: &local.TCPProbe{Host: &host, Port: &port}, TimeoutNanos: &timeout})
-//	if result.GetTcpConnected() { ... }
+//	adapter := check.NewAdapter(containerizer, volumes.Paused) // for AgentConfig.checks_pid
 //
 // There are three kinds of probes:
 //   - COMMAND runs a process in the task's sandbox, as the task's user and with its environment. After a timeout, the
