@@ -417,7 +417,7 @@ func (c *Containerizer) persistentLinks(held []*mesos.Resource) ([]persistentLin
 			continue
 		}
 		path := r.Disk().GetVolume().GetContainerPath()
-		target, err := volume.Directory(c.options.WorkDir, r)
+		target, err := resources.VolumeDirectory(c.options.WorkDir, r)
 		if err == nil && !filepath.IsLocal(path) {
 			err = errors.New("container_path must be a relative path inside the sandbox")
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/troupe-project/troupe/isolation/container/containertest"
 	"github.com/troupe-project/troupe/isolation/disk"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
-	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -115,7 +114,7 @@ func TestDiskUsageOfVolumes(t *testing.T) {
 		Volume:      &mesos.Volume{ContainerPath: new("data"), Mode: mesos.Volume_RW.Enum()},
 	}
 	for r := range resources.New(persistent).All() {
-		directory, err := volume.Directory(a.Work, r)
+		directory, err := resources.VolumeDirectory(a.Work, r)
 		if err != nil {
 			t.Fatal(err)
 		}

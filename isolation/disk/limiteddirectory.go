@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/troupe-project/troupe/isolation/container"
-	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/units"
@@ -35,7 +34,7 @@ func findLimitedDirectories(workDir, sandbox string, held []*mesos.Resource) ([]
 		path, info := sandbox, (*mesos.Resource_DiskInfo)(nil)
 		if resources.PersistentVolumes(r) {
 			var err error
-			if path, err = volume.Directory(workDir, r); err != nil {
+			if path, err = resources.VolumeDirectory(workDir, r); err != nil {
 				return nil, fmt.Errorf("persistent volume '%s': %w", r.PersistenceID(), err)
 			}
 			info = r.Disk()

@@ -12,7 +12,6 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/paths"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
-	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -30,7 +29,7 @@ func (ct *dockerContainer) addVolumes(r *request) error {
 			continue
 		}
 		info := held.Disk().GetVolume()
-		source, err := volume.Directory(ct.containerizer.options.WorkDir, held)
+		source, err := resources.VolumeDirectory(ct.containerizer.options.WorkDir, held)
 		if err == nil && !filepath.IsLocal(info.GetContainerPath()) {
 			err = errors.New("container_path must be a relative path inside the sandbox")
 		}

@@ -9,11 +9,6 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-// Directory returns the directory with the data of a persistent volume.
-func Directory(workDir string, r *resources.Resource) (string, error) {
-	return resources.VolumeDirectory(workDir, r)
-}
-
 // OfResources returns the persistent volumes in an agent's resources by directory. Volumes of resource providers are
 // not included.
 func OfResources(workDir string, all resources.Resources) (map[string]*resources.Resource, error) {
@@ -22,7 +17,7 @@ func OfResources(workDir string, all resources.Resources) (map[string]*resources
 		if !resources.PersistentVolumes(r) || resources.FromProvider(r) {
 			continue
 		}
-		directory, err := Directory(workDir, r)
+		directory, err := resources.VolumeDirectory(workDir, r)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", r, err)
 		}
