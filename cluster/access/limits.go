@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -32,10 +32,7 @@ const (
 // mostRequests limits the concurrent requests of a limited principal at one daemon, including streams and terminals.
 const mostRequests = 200
 
-func topLevel(group string) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(group, "/"), "/")
-	return "/" + name
-}
+func topLevel(group string) string { return "/" + appid.TopLevel(group) }
 
 // checkGrantsEach returns an error if a principal has too many grants after it got one for a group. Each top-level group has
 // its own limit, so that its admins can't use up the grants of the others.

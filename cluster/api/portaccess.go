@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/porttable"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -29,10 +30,9 @@ func (m *Master) appPorts(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	app, who := path.Join("/", web.Query(r).Get("app")), access.Rights(r)
-	prefix := strings.ReplaceAll(app[1:], "/", "_") + ".instance-"
 	ports := []routing.AppPort{}
 	for _, task := range m.view.TasksWithPorts() {
-		if strings.HasPrefix(task.GetTaskId().GetValue(), prefix) && who.MayFor(rights.ViewTask, rights.TaskOwner(task, m.view.FrameworkInfo(task.GetFrameworkId().GetValue()))) {
+		if appid.OfInstance(task.GetTaskId().GetValue()) == app && who.MayFor(rights.ViewTask, rights.TaskOwner(task, m.view.FrameworkInfo(task.GetFrameworkId().GetValue()))) {
 			ports = append(ports, portsOfTask(task, m.view.HostReport(task.GetAgentId().GetValue()))...)
 		}
 	}
@@ -154,8 +154,5 @@ func (m *Master) FrameworkHosts() (names []string) {
 
 // ownerName returns the ID of a task's app, or the task's name.
 func ownerName(task *mesos.Task) string {
-	if app, _, ofMarathon := strings.Cut(task.GetTaskId().GetValue(), ".instance-"); ofMarathon {
-		return "/" + strings.ReplaceAll(app, "_", "/")
-	}
-	return task.GetName()
+	return cmp.Or(appid.OfInstance(task.GetTaskId().GetValue()), task.GetName())
 }

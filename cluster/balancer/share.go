@@ -3,9 +3,10 @@ package balancer
 import (
 	"net/http"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // limitedTime is how long an app is reported after a request has exceeded its share.
@@ -20,7 +21,7 @@ type shares struct {
 	mu    sync.Mutex
 	total int
 	byApp map[string]int
-	// busyApps is the number of apps with requests, by top-level group.
+	// busyApps is the number of apps with requests, by top-level group. An app outside all groups is a group of its own.
 	busyApps map[string]int
 	// refused is the time of the last refusal, by app.
 	refused map[string]time.Time
@@ -30,22 +31,16 @@ func newShares(limit int) *shares {
 	return &shares{limit: limit, byApp: map[string]int{}, busyApps: map[string]int{}, refused: map[string]time.Time{}}
 }
 
-// topGroup returns the first part of an app's ID. An app outside all groups is a group of its own.
-func topGroup(id string) string {
-	group, _, _ := strings.Cut(strings.TrimPrefix(id, "/"), "/")
-	return group
-}
-
 func (s *shares) acquire(id string, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, held := s.limit-s.total, s.byApp[id]
-	if 4*free <= s.limit && 2*max(held, 1)*s.busyApps[topGroup(id)] >= free {
+	if 4*free <= s.limit && 2*max(held, 1)*s.busyApps[appid.TopLevel(id)] >= free {
 		s.refused[id] = now
 		return false
 	}
 	if held == 0 {
-		s.busyApps[topGroup(id)]++
+		s.busyApps[appid.TopLevel(id)]++
 	}
 	s.total, s.byApp[id] = s.total+1, held+1
 	return true
@@ -59,7 +54,7 @@ func (s *shares) release(id string) {
 		return
 	}
 	delete(s.byApp, id)
-	group := topGroup(id)
+	group := appid.TopLevel(id)
 	if s.busyApps[group]--; s.busyApps[group] == 0 {
 		delete(s.busyApps, group)
 	}

@@ -6,12 +6,11 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/units"
-	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -139,12 +138,7 @@ func (s *snapshot) unattendedApps(f *view.Framework) (found []*trouble.Trouble) 
 }
 
 // appOf returns the ID of a task's app; empty if the task doesn't belong to Marathon.
-func appOf(task *view.Task) string {
-	if id := task.GetTaskId().GetValue(); !strings.Contains(id, ".instance-") || strings.HasPrefix(id, secrets.JobPrefix) {
-		return ""
-	}
-	return view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task.Task}}.App()
-}
+func appOf(task *view.Task) string { return appid.OfInstance(task.GetTaskId().GetValue()) }
 
 // isExpected reports whether a disconnected framework is missed although it has no tasks. Chronos has none between the runs of its
 // jobs. A restart or a failover takes less than returnTime.

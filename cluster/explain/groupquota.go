@@ -3,10 +3,10 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -22,11 +22,10 @@ func tasksOutsideQuota(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
 		outside := map[string][]*view.Task{}
 		for _, task := range f.Tasks {
-			id := task.GetTaskId().GetValue()
-			if !strings.Contains(id, ".instance-") || !secrets.IsConfined(task.GetLabels()) || task.GetState().IsTerminal() || len(task.Resources) == 0 {
+			if appOf(task) == "" || !secrets.IsConfined(task.GetLabels()) || task.GetState().IsTerminal() || len(task.Resources) == 0 {
 				continue
 			}
-			group, _, _ := strings.Cut(strings.TrimPrefix(rights.GroupOf(id, task.GetLabels()), "/"), "/")
+			group := appid.TopLevel(rights.GroupOf(task.GetTaskId().GetValue(), task.GetLabels()))
 			if task.Resources[0].GetAllocationInfo().GetRole() != group {
 				outside[group] = append(outside[group], task)
 			}

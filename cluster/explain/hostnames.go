@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/alerts"
-	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -167,7 +166,7 @@ func (t *Troubles) Knows(who rights.Set, name string) bool {
 		id = "/" + id
 	}
 	isOwn := func(task *view.Task) bool {
-		owner := view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task.Task}}.App()
+		owner := view.AppOf(task.Task)
 		return owner == name || alerts.Within(owner, id) || alerts.Within(secrets.GroupOf(task.Labels), id)
 	}
 	return id == "/" || slices.ContainsFunc(s.registered, func(f *view.Framework) bool {

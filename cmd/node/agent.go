@@ -336,7 +336,7 @@ func taskLinks(options AgentOptions, workDir string, handler *api.Agent) *taskli
 	return &tasklinks.Links{Dir: options.TaskLogLinks, WorkDir: workDir, Log: options.Log, TasksChanged: handler.Changed(), Tasks: func() (list []tasklinks.Task, known bool) {
 		tasks, known := handler.RecentTasks(time.Now().Add(-tasklinks.Linger))
 		for _, t := range tasks {
-			task := tasklinks.Task{App: t.App(), ID: t.Task.GetTaskId().GetValue(), Sandbox: t.Sandbox()}
+			task := tasklinks.Task{App: view.AppOf(t.Task), ID: t.Task.GetTaskId().GetValue(), Sandbox: t.Sandbox()}
 			if statuses := t.Task.Statuses; t.Shelf != local.LocalTaskChanged_LAUNCHED { // A recent task has a status.
 				task.Ended = time.UnixMicro(int64(statuses[len(statuses)-1].GetTimestamp() * 1e6))
 			}

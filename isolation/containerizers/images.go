@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/reason"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -118,8 +119,7 @@ func definitionOf(task *mesos.TaskID) (object string, next *reason.Step) {
 	if parts := strings.Split(id, ":"); len(parts) > 3 && parts[0] == "ct" {
 		return "job " + parts[3], reason.Do(reason.ShowJob, parts[3])
 	}
-	if end := strings.LastIndex(id, ".instance-"); end > 0 {
-		app := "/" + strings.ReplaceAll(id[:end], "_", "/")
+	if app := appid.OfInstance(id); app != "" {
 		return "app " + app, reason.Do(reason.ShowApp, app)
 	}
 	return "task " + id, reason.Do(reason.Explain, id)

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -22,11 +22,7 @@ func GroupOf(id string, labels *mesos.Labels) string {
 	if group := secrets.GroupOf(labels); group != "/" {
 		return group
 	}
-	path, _, found := strings.Cut(id, ".instance-")
-	if !found {
-		return "/"
-	}
-	return parent("/" + strings.ReplaceAll(path, "_", "/"))
+	return parent(cmp.Or(appid.OfInstance(id), "/"))
 }
 
 // Owner contains the properties of a task or an executor on which permissions depend.

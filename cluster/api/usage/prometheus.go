@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -104,7 +105,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 // labels returns the values of the labels. A container with several tasks has the name of its executor.
 func (r *reading) labels() []string {
 	task := r.tasks[0]
-	name, app := task.Task.GetTaskId().GetValue(), task.App()
+	name, app := task.Task.GetTaskId().GetValue(), view.AppOf(task.Task)
 	// A deployer's framework chooses its IDs and names, and must not add series to the apps and jobs of others.
 	if group := secrets.FrameworkGroup(task.Framework); group != "" && !appid.Inside(app, group) {
 		app = group + "/" + strings.TrimPrefix(app, "/")

@@ -132,7 +132,7 @@ func (v *OfMaster) tasksWithSecrets(principals []string) (found []*Task) {
 
 // definitionOf returns the app, pod or job of a task. The tasks of a pod share an executor with the ID of their instance.
 func definitionOf(task *mesos.Task) (kind, id string) {
-	id = TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task}}.App()
+	id = AppOf(task)
 	switch executor := task.GetExecutorId().GetValue(); {
 	case !strings.HasPrefix(id, "/"):
 		return "job", id

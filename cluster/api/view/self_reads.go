@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -10,10 +11,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // Self returns the agent's last description of itself. It is never nil.
@@ -260,11 +261,7 @@ func (t TaskRun) Sandbox() string {
 	return t.Executor.Directory
 }
 
-// App returns the path of the Marathon app or pod, the name of the Chronos job, or otherwise the name of the task.
-func (t TaskRun) App() string {
-	// The ID of a job's task ends with its arguments, which can contain anything.
-	if path, _, found := strings.Cut(t.Task.TaskId.GetValue(), ".instance-"); found && !strings.HasPrefix(path, secrets.JobPrefix) {
-		return "/" + strings.ReplaceAll(path, "_", "/")
-	}
-	return strings.TrimPrefix(t.Task.GetName(), chronos.TaskPrefix)
+// AppOf returns the path of a task's Marathon app or pod, the name of its Chronos job, or otherwise its own name.
+func AppOf(task *mesos.Task) string {
+	return cmp.Or(appid.OfInstance(task.GetTaskId().GetValue()), strings.TrimPrefix(task.GetName(), chronos.TaskPrefix))
 }

@@ -22,6 +22,22 @@ func Under(group, id string) string {
 // Parent returns the group that contains an app or group. The parent of the root is the root.
 func Parent(id string) string { return path.Dir(id) }
 
+// TopLevel returns the first part of an ID, without slashes: shop for /shop/front/web.
+func TopLevel(id string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(id, "/"), "/")
+	return name
+}
+
+// OfInstance returns the app or pod that the ID of an instance's task begins with. It is empty for all other tasks.
+func OfInstance(task string) string {
+	end := strings.LastIndex(task, ".instance-") // The app's own name can contain this.
+	isOfJob := strings.HasPrefix(task, "ct:")    // Such an ID ends with the job's arguments, which can contain anything.
+	if end <= 0 || isOfJob {
+		return ""
+	}
+	return "/" + strings.ReplaceAll(task[:end], "_", "/")
+}
+
 // Inside reports whether an ID is in a group or its subgroups.
 func Inside(id, group string) bool {
 	if group == "/" {

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
@@ -144,18 +143,12 @@ func (s *Server) runningDeployments(r *http.Request, now time.Time) (events []ev
 	return events
 }
 
-// topLevel returns the top-level group that contains a group, without slashes.
-func topLevel(group string) string {
-	top, _, _ := strings.Cut(strings.TrimPrefix(group, "/"), "/")
-	return top
-}
-
 // related returns the events of the range, of the hosts, and of the top-level groups of the selected workloads. The other apps of such a
 // group include an app's database. It also marks the losses of those hosts.
 func (s *sum) related(ofMaster []event, isWholeCluster bool) []history.Event {
 	groups, hosts := map[string]bool{}, maps.Clone(s.involved)
 	for key := range s.totals {
-		groups[topLevel(key.Group)] = true
+		groups[appid.TopLevel(key.Group)] = true
 	}
 	for _, missing := range s.missing {
 		hosts[missing.Hostname] = true
@@ -164,7 +157,7 @@ func (s *sum) related(ofMaster []event, isWholeCluster bool) []history.Event {
 	events := []history.Event{}
 	for _, e := range slices.Concat(ofMaster, s.events) {
 		ofHost := e.Kind == history.AgentStart || slices.ContainsFunc(e.hosts, func(name string) bool { return hosts[name] })
-		ofGroup := e.group != "" && groups[topLevel(e.group)]
+		ofGroup := e.group != "" && groups[appid.TopLevel(e.group)]
 		explains := func(deployment event) bool {
 			return deployment.group == e.group && overlaps(deployment.Event, e.Time-slack, e.Time+slack)
 		}

@@ -102,7 +102,7 @@ func (x *Index) volumeNames() map[string]string {
 
 // objectOf names the app or job of a task, or else the task.
 func objectOf(task *mesos.Task) string {
-	switch name := (view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task}}).App(); {
+	switch name := view.AppOf(task); {
 	case strings.HasPrefix(task.GetName(), chronos.TaskPrefix):
 		return "job " + name
 	case strings.HasPrefix(name, "/"):

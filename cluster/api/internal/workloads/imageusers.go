@@ -81,7 +81,7 @@ func (x *Index) imagesOfReferences(one view.Published) (uses []imagestore.Use) {
 func imagesOfTasks(framework *view.Framework) (uses []imagestore.Use) {
 	for _, task := range slices.Concat(framework.Tasks, framework.Unreachable, framework.Completed) {
 		for _, image := range images.In(task.GetContainer()) {
-			id := view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task.Task}}.App()
+			id := view.AppOf(task.Task)
 			use := imagestore.Use{User: images.User{Kind: images.Task, ID: id}, Image: reportedImage(task.Task, image)}
 			if task.GetState().IsTerminal() {
 				use.Ended = time.Unix(0, 0)

@@ -35,9 +35,6 @@ func Hostname(id string) string {
 // FlatID converts the ID of an app or volume to a file name.
 func FlatID(id string) string { return strings.Join(Segments(id), "_") }
 
-// Unflatten is the inverse of FlatID for apps.
-func Unflatten(flat string) string { return "/" + strings.ReplaceAll(flat, "_", "/") }
-
 // GroupRole returns the role for apps in a group; empty for apps outside of groups.
 func GroupRole(id string) string {
 	if parts := Segments(id); len(parts) > 1 {

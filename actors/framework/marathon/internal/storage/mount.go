@@ -63,7 +63,7 @@ func (v View) Obstacle(def *pb.App) (first *pb.VolumeRecord, problem string) {
 // be the same database under a later name. It is killed soon.
 func (v View) strayWriter(g *pb.VolumeRecord) string {
 	for _, task := range v.ledger.Tasks(g) {
-		if flat, _, isInstance := strings.Cut(task, ".instance-"); isInstance && v.Apps.Get(definition.Unflatten(flat)).Record == nil {
+		if app := appid.OfInstance(task); app != "" && v.Apps.Get(app).Record == nil {
 			return task
 		}
 	}
