@@ -35,6 +35,7 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("tools:1@sha256:", "job", "list", "-o", "json")
 	p.succeeds("", "job", "run", "shop_report")
 	p.await("pagesesamehellopagenightly", "job", "logs", "shop_report")
+	p.fails("no run that far back", "job", "logs", "shop_report", "--back=18446744073709551615")
 	p.succeeds("pagesesamehellopagenightly", "logs", "shop/report")
 	p.await("shop_report \\| pagesesamehellopagenightly", "logs", "shop", "--since=1h30m")
 	p.succeeds("", "job", "add", "greet", "--schedule=30 2 1 1 *", "--command=true", "--env=WORD=a b", "--mem=1GB")

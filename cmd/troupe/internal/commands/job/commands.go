@@ -246,7 +246,7 @@ cluster; the credentials for Chronos come from CHRONOS_CREDENTIAL, or from its a
 				return err
 			}
 			runs := slices.Concat(job.Past, job.Runs)
-			if int(*back) >= len(runs) {
+			if *back >= uint(len(runs)) {
 				return cli.NotFound(fmt.Errorf("%s has no run that far back; %d runs are kept", args[0], len(runs)))
 			}
 			return logs.Print(command.Context(), leader, "", runs[len(runs)-1-int(*back)].TaskId, "")
