@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/internal/cli"
 	"github.com/troupe-project/troupe/cmd/internal/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/client/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/client/snapshotapi"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -24,7 +24,7 @@ the app, and move them into its path. This requires the level admin for /. For v
 		Args:    cli.Arguments(1, 1, "the ID of a snapshot"),
 	}
 	folder := command.Flags().String("to", "", "absolute path of the folder to create on the host")
-	host := command.Flags().String("host", "", "host name of the agent to restore on; by default that of the snapshot")
+	host := command.Flags().String("host", "", "host to restore on; by default that of the snapshot")
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		if !path.IsAbs(*folder) {
 			return cli.UsageError{Err: errors.New("expected --to with the absolute path of a new folder")}
@@ -33,7 +33,10 @@ the app, and move them into its path. This requires the level admin for /. For v
 		if err != nil {
 			return err
 		}
-		request := &snapshots.RestoreSnapshot{Id: one.Id, Folder: *folder, Agent: &snapshots.Agent{Host: cmp.Or(*host, one.Host)}}
+		request := &snapshots.RestoreSnapshot{Id: one.Id, Folder: *folder, Agent: &snapshots.Agent{Host: one.Host}}
+		if *host != "" {
+			request.Agent.Host = hostnames.Listed(command.Context(), leader, *host)[0]
+		}
 		end := cli.ShowActivity(func() string { return "restoring the files" })
 		_, err = snapshotapi.Request(command.Context(), leader, "restore", request)
 		if end(); err != nil {
