@@ -62,8 +62,11 @@ func (c Chronos) Plan(ctx context.Context, definitions []map[string]any) ([]Plan
 		return nil, nil, err
 	}
 	var planned struct{ Changes []PlannedJob }
-	if err := json.Unmarshal(answer, &planned); err != nil || len(planned.Changes) != len(definitions) {
+	if err := json.Unmarshal(answer, &planned); err != nil {
 		return nil, nil, fmt.Errorf("unexpected response of %s: %w", service.Name(), err)
+	}
+	if len(planned.Changes) != len(definitions) {
+		return nil, nil, fmt.Errorf("%s has planned %d of %d jobs", service.Name(), len(planned.Changes), len(definitions))
 	}
 	return planned.Changes, nil, nil
 }
@@ -199,7 +202,7 @@ func ByVolume(ctx context.Context, cluster *cli.Cluster) (map[string][]*pb.JobSt
 	if leader, err := cluster.Leader(ctx); leader == nil {
 		return nil, err
 	}
-	jobs, err := Chronos{Client: Client{ChronosService}}.In(cluster).statuses(ctx)
+	jobs, err := Of(cluster).statuses(ctx)
 	users := map[string][]*pb.JobStatus{}
 	for _, status := range jobs {
 		for _, volume := range status.Job.GetContainer().GetVolumes() {
