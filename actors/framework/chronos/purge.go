@@ -25,7 +25,7 @@ func (c *Chronos) storedHistory(group string) *marathonpb.HistoryFound {
 
 // jobsIn returns the names of a record's jobs in a group and its subgroups. The record of steps can have jobs of any group.
 func jobsIn(r *pb.RevisionRecord, group string) (names []string) {
-	for _, job := range r.Jobs {
+	for _, job := range slices.Concat(r.Jobs, r.Former) {
 		if (rights.Share{Group: group}).Contains(job.Group()) {
 			names = append(names, job.Name)
 		}

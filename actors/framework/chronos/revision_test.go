@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	marathonpb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -26,6 +27,7 @@ func revisionKey(number string) string { return "2026-01-01T00:00:0" + number + 
 //	revised [N=open|committed]…                    the master's complete list
 //	revision N                                     prints the state of a revision
 //	commands                                       prints the stored jobs
+//	history [purge]                                lists or deletes the jobs that revisions keep
 //	sample                                         stores a revision in the format 1
 func (w *world) runRevisions(d *datadriven.TestData) bool {
 	switch d.Cmd {
@@ -69,6 +71,12 @@ func (w *world) runRevisions(d *datadriven.TestData) bool {
 			if r := (&pb.JobRecord{}); strings.HasPrefix(key, "chronos/job/") && proto.Unmarshal(w.kept[key], r) == nil {
 				fmt.Fprintf(&w.out, "%s: %s, disabled %t\n", r.Job.Name, r.Job.Command, r.Job.Disabled)
 			}
+		}
+	case "history":
+		if d.HasArg("purge") {
+			w.receive(client, &marathonpb.DeleteHistory{Group: "/shop"})
+		} else {
+			w.receive(client, &marathonpb.FindHistory{Group: "/shop"})
 		}
 	case "sample":
 		stored, err := os.ReadFile("testdata/revision.binpb")
