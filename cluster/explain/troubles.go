@@ -47,8 +47,8 @@ func (t *Troubles) Gauges(add func(name string, value float64)) {
 	defer t.counting.Unlock()
 	if begun := time.Now(); begun.After(t.recount) {
 		clear(t.counts[:])
-		for _, one := range t.visibleSnapshot(nil).troubles(begun) {
-			t.counts[one.Severity]++
+		for _, one := range t.visibleSnapshot(nil).everyTrouble(begun) {
+			t.counts[one.Severity] += 1 + int(one.Others)
 		}
 		t.recount = time.Now().Add(100 * time.Since(begun))
 	}
@@ -91,15 +91,6 @@ func (t *Troubles) List(ctx context.Context, who rights.Set, listing Listing) []
 	return shortened(all)
 }
 
-// All returns all problems of the cluster with their keys and causes, most severe first. Their hosts include
-// those of their causes, under all names, so that a silence can use any. The caller can change the result.
-func (t *Troubles) All(ctx context.Context) []*trouble.Trouble {
-	s := t.visibleSnapshot(nil)
-	all := t.find(ctx, s)
-	s.addHostNames(all)
-	return all
-}
-
 func (t *Troubles) find(ctx context.Context, s *snapshot) []*trouble.Trouble {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -109,7 +100,6 @@ func (t *Troubles) find(ctx context.Context, s *snapshot) []*trouble.Trouble {
 }
 
 // troubles returns the troubles at this time, with a limited number of each kind.
-func (s *snapshot) troubles(now time.Time) []*trouble.Trouble { return shortened(s.everyTrouble(now)) }
 
 // everyTrouble returns all troubles at this time, most severe first.
 func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {

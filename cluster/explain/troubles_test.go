@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"context"
 	"io/fs"
 	"slices"
 	"strconv"
@@ -34,6 +35,16 @@ func lines(all []*trouble.Trouble) string {
 		text.WriteString(one.Severity.String() + " " + one.Kind + ": " + one.Text + " [" + strings.Join(one.Affected, ", ") + "] " + one.Next + "\n")
 	}
 	return text.String()
+}
+
+func (s *snapshot) troubles(now time.Time) []*trouble.Trouble { return shortened(s.everyTrouble(now)) }
+
+// All returns all problems with their keys, their causes and all names of their hosts.
+func (t *Troubles) All(ctx context.Context) []*trouble.Trouble {
+	s := t.visibleSnapshot(nil)
+	all := t.find(ctx, s)
+	s.addHostNames(all)
+	return all
 }
 
 func (w *world) troubles(self *local.MasterChanged) string {
@@ -220,6 +231,20 @@ func TestManyProblemsOfSameKind(t *testing.T) {
 	got = strings.Split(strings.TrimSpace(newWorld(t, cron).troubles(led)), "\n")
 	if len(got) != mostOfKind+1 || !strings.Contains(got[0], "a job waits") || !strings.Contains(got[mostOfKind-1], "21 more problems of this kind") {
 		t.Errorf("got %d lines:\n%s", len(got), strings.Join(got, "\n"))
+	}
+}
+
+func TestGaugesCountUnlistedProblems(t *testing.T) {
+	cron := reporting("cron")
+	for range 30 {
+		cron.Troubles = append(cron.Troubles, &trouble.Trouble{Kind: "job_waits", Severity: trouble.Severity_CRITICAL, Text: "a job waits"})
+	}
+	w := newWorld(t, cron)
+	w.troubles(led)
+	gauges := map[string]float64{}
+	(&Troubles{Explainer: &Explainer{View: w.view}}).Gauges(func(name string, value float64) { gauges[name] = value })
+	if gauges["troubles/critical"] != 30 {
+		t.Errorf("got %v, want 30 critical problems", gauges)
 	}
 }
 
