@@ -7,4 +7,4 @@
 package version
 
 // Number is the version of this source code, as MAJOR.MINOR.PATCH. Raise it before each release.
-const Number = "0.4.0"
+const Number = "0.5.0"
