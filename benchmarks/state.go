@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -96,35 +97,19 @@ func (r stateReaders) read(ctx context.Context, client *http.Client) (size int64
 	return io.Copy(io.Discard, response.Body)
 }
 
+// Readers finish their last request, so that the result includes the slowest responses.
 var playReaders = newRole("readers", func(ctx context.Context, r stateReaders) {
-	ctx, cancel := context.WithTimeout(ctx, r.During)
-	defer cancel()
-	var (
-		mu      sync.Mutex
-		times   = []time.Duration{}
-		failed  error
-		reading sync.WaitGroup
-	)
-	for range r.Count {
+	end := time.Now().Add(r.During)
+	times, failures := make([][]time.Duration, r.Count), make([]error, r.Count)
+	var reading sync.WaitGroup
+	for i := range r.Count {
 		reading.Go(func() {
-			for client := uncompressed(); ; {
-				began := time.Now()
-				_, err := r.read(ctx, client)
-				took := time.Since(began)
-				mu.Lock()
-				if err == nil {
-					times = append(times, took)
-				} else if !errors.Is(err, context.DeadlineExceeded) {
-					failed = err
-				}
-				mu.Unlock()
-				if err != nil {
-					return
-				}
+			for client := uncompressed(); failures[i] == nil && time.Now().Before(end); {
+				times[i] = append(times[i], timed(func() { _, failures[i] = r.read(ctx, client) }))
 			}
 		})
 	}
 	reading.Wait()
-	check(failed)
-	tell(report.Milliseconds(times))
+	check(errors.Join(failures...))
+	tell(report.Milliseconds(slices.Concat(times...)))
 })
