@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -67,18 +68,22 @@ func (c Config) forMesh() Config {
 }
 
 // meshCertificates returns TLS settings with a new key. Peers don't verify the certificate, because the proofs are bound to the connection.
+// Creating it takes 5 ms, so it waits for the first peer, which short commands never have.
 func meshCertificates() (*certificates, error) {
-	value, err := reload.New(zerolog.Nop(), func() (*configs, error) {
+	certificate := sync.OnceValues(func() (*tls.Certificate, error) {
 		public, private, _ := ed25519.GenerateKey(nil) // It fails only with a given reader.
-		certificate, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+		encoded, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+		return &tls.Certificate{Certificate: [][]byte{encoded}, PrivateKey: private}, err
+	})
+	value, err := reload.New(zerolog.Nop(), func() (*configs, error) {
 		return &configs{
 			client: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
 			server: &tls.Config{
 				MinVersion: tls.VersionTLS13, NextProtos: []string{framedProtocol}, SessionTicketsDisabled: true,
 				GetConfigForClient: awaitTurn,
-				Certificates:       []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}},
+				GetCertificate:     func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return certificate() },
 			},
-		}, err
+		}, nil
 	})
 	return &certificates{Value: value}, err
 }
