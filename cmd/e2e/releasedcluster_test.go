@@ -21,7 +21,7 @@ import (
 
 // releases are the recorded releases, oldest first. testdata/released/record.sh has written the files of a cluster of each to
 // RELEASE.tar.xz. The builds before 0.1.0 are named after their commits.
-var releases = []string{"b10245a", "e4025927", "9d8de443", "0.1.0", "0.2.0", "0.3.0", "0.4.0"}
+var releases = []string{"b10245a", "e4025927", "9d8de443", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"}
 
 // The first releases whose recordings have a feature.
 const (
@@ -31,6 +31,7 @@ const (
 	withKit       = "0.2.0" // and with pushed images and the batch queue
 	withProjects  = "0.3.0" // and with the masters' record of what definitions use
 	withRevisions = "0.4.0"
+	withStops     = "0.5.0" // of groups with jobs, and with a message
 	// withExactResponses is the first release that responds with the same fields as this version.
 	withExactResponses = "0.4.0"
 )
@@ -251,6 +252,10 @@ func (c releasedCluster) check() {
 		c.awaitShop("3", "second site")
 		c.awaitMatch("job list", `(?s)nightly .*shop_report `)
 		c.await("job list -o json", "second site")
+	}
+	if c.is(withStops) {
+		c.awaitMatch("job list", `paused +- +paused`)
+		c.await("app show closed/web -o json", "Back on Monday")
 	}
 
 	// Marathon has stored a change, so it now reads what the current program has written.

@@ -7,7 +7,7 @@ set -euo pipefail
 release=$1 program=$2 archive=$(realpath "$(dirname "$0")")/$1.tar.xz
 
 # since succeeds if the release is the given one or a later one. The builds before 0.1.0 are named after their commits.
-releases=" b10245a e4025927 9d8de443 0.1.0 0.2.0 0.3.0 0.4.0 "
+releases=" b10245a e4025927 9d8de443 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 "
 since() { [[ $releases == *" $1 "* && " $1 ${releases#* "$1" }" == *" $release "* ]]; }
 since b10245a || { echo "unknown release; choose one of:$releases" >&2; exit 2; }
 
@@ -52,6 +52,7 @@ for n in 1 2 3; do
 		credentials: /srv/credentials
 		$(from e4025927 'credential: /srv/service.credential')
 		$(from 9d8de443 'service_principals: service')
+		$(from 0.5.0 'admins: ops,service')
 		authenticate_agents: true
 		authenticate_frameworks: true
 		authenticate_http_frameworks: true
@@ -195,6 +196,13 @@ if since 0.1.0; then
 fi
 are_used() { troupe volume list -o json | jq -e '[.. | .lastUsedAt? | strings] | length == 2'; }
 if since 0.2.0; then await are_used; fi
+
+# A stopped group: its app has a message for visitors, and its job is paused.
+if since 0.5.0; then
+	troupe app run closed/web --command='exec sleep 100000' --cpus=0.1 --mem=32 --domain=closed.example.com --detach
+	troupe job add paused --group=/closed --schedule='0 0 29 2 *' --command=true
+	troupe app stop --group closed --force --message='Back on Monday'
+fi
 
 # A job that has run, a batch job that has succeeded, and one that waits for resources.
 if since e4025927; then
