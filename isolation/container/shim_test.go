@@ -202,6 +202,15 @@ func TestIdleShim(t *testing.T) {
 	}
 }
 
+func TestNoShimInAdvanceDuringBurst(t *testing.T) {
+	var spare shimPool
+	defer spare.close()
+	takeAllTurns(t, time.Hour)
+	if spare.renew(); len(spare.idle) > 0 {
+		t.Error("a shim was started although launches wait for their turn")
+	}
+}
+
 // takeAllTurns occupies all start slots until the returned function is called.
 func takeAllTurns(t *testing.T, longest time.Duration) {
 	defer func(usual time.Duration) { t.Cleanup(func() { startSlotTimeout = usual }) }(startSlotTimeout)

@@ -254,11 +254,12 @@ func (s *shimPool) keep(idle *idleShim) {
 // renewDelay is the time between a launch and the start of a shim for the next one. The command gets the processors first.
 const renewDelay = 50 * time.Millisecond
 
-// renew starts a shim in advance if there is no idle one. It ignores errors, because the next launch tries again.
+// renew starts a shim in advance if there is no idle one. It ignores errors, because the next launch tries again. While other
+// launches hold a start slot, it does nothing, or a burst of short commands would start most of its shims instead of reusing them.
 func (s *shimPool) renew() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.idle) > 0 || s.closed {
+	if len(s.idle) > 0 || s.closed || len(startSlots) > 0 {
 		return
 	}
 	if idle, err := s.fork(); err == nil {
