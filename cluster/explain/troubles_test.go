@@ -237,14 +237,14 @@ func TestManyProblemsOfSameKind(t *testing.T) {
 func TestGaugesCountUnlistedProblems(t *testing.T) {
 	cron := reporting("cron")
 	for range 30 {
-		cron.Troubles = append(cron.Troubles, &trouble.Trouble{Kind: "job_waits", Severity: trouble.Severity_CRITICAL, Text: "a job waits"})
+		cron.Troubles = append(cron.Troubles, &trouble.Trouble{Kind: "job_waits", Severity: trouble.Severity_WARNING, Text: "a job waits"})
 	}
 	w := newWorld(t, cron)
 	w.troubles(led)
 	gauges := map[string]float64{}
 	(&Troubles{Explainer: &Explainer{View: w.view}}).Gauges(func(name string, value float64) { gauges[name] = value })
-	if gauges["troubles/critical"] != 30 {
-		t.Errorf("got %v, want 30 critical problems", gauges)
+	if gauges["troubles/warning"] != 30 {
+		t.Errorf("got %v, want 30 warnings", gauges)
 	}
 }
 
