@@ -128,12 +128,14 @@ func TestReportOfTests(t *testing.T) {
     a_test.go:3: wrong
 --- PASS: TestPasses (0.00s)
     --- SKIP: TestPasses/part (0.00s)
+--- PASS: TestLasts (61.50s)
 --- FAIL: TestFails (0.00s)
 === RUN   TestHangs
 panic: test timed out
 FAIL	example	1s
 END`)
-	const want = `--- FAIL: TestFails (0.00s)
+	const want = `--- PASS: TestLasts (61.50s)
+--- FAIL: TestFails (0.00s)
     a_test.go:3: wrong
 --- UNFINISHED: TestHangs
 panic: test timed out
