@@ -36,29 +36,26 @@ const (
 	withExactResponses = "0.4.0"
 )
 
-// The cluster of each release continues after a power cut, and that of the last one is also restored.
+// The clusters of the last two releases continue after a power cut.
 func TestReleasedClusters(t *testing.T) {
 	hosttest.Long(t)
-	for _, release := range releases {
+	for _, release := range releases[len(releases)-2:] {
 		withRelease(t, release, "restart", releasedCluster.restart)
 	}
-	restoreRelease(t, releases[len(releases)-1])
 }
 
-func TestRestoreOfEarlierReleases(t *testing.T) {
+// The cluster of each release continues after a power cut, and is restored in each way that it has.
+func TestDataOfEachRelease(t *testing.T) {
 	hosttest.Slow(t, "upgrades")
-	for _, release := range releases[:len(releases)-1] {
-		restoreRelease(t, release)
-	}
-}
-
-func restoreRelease(t *testing.T, release string) {
-	withRelease(t, release, "backup", releasedCluster.restoreBackup)
-	if isSince(release, withQuorum) { // Earlier clusters restart in this way.
-		withRelease(t, release, "single-host", releasedCluster.startSingleHost)
-	}
-	if isSince(release, withKit) {
-		withRelease(t, release, "kit", releasedCluster.restoreKit)
+	for _, release := range releases {
+		withRelease(t, release, "restart", releasedCluster.restart)
+		withRelease(t, release, "backup", releasedCluster.restoreBackup)
+		if isSince(release, withQuorum) { // Earlier clusters restart in this way.
+			withRelease(t, release, "single-host", releasedCluster.startSingleHost)
+		}
+		if isSince(release, withKit) {
+			withRelease(t, release, "kit", releasedCluster.restoreKit)
+		}
 	}
 }
 

@@ -123,6 +123,15 @@ func (w *world) copies(text string) (n int) {
 
 func TestDeploymentWritesOnlyItsChanges(t *testing.T) {
 	hosttest.Long(t)
+	checkWrites(t, 60) // more than the versions that an app keeps
+}
+
+func TestWritesAfterManyDeployments(t *testing.T) {
+	hosttest.Slow(t, "simulation")
+	checkWrites(t, 500)
+}
+
+func checkWrites(t *testing.T, deployments int) {
 	w := newShop(t, 30, 29_000, version.Reported())
 	bytesOf := func(n int) int {
 		before := w.written
@@ -131,13 +140,13 @@ func TestDeploymentWritesOnlyItsChanges(t *testing.T) {
 	}
 	w.deploy(1, 1)
 	second := bytesOf(2)
-	w.deploy(3, 250)
+	w.deploy(3, deployments/2)
 	w.clock = 24 * time.Hour
 	w.start(true)
 	w.reportServer(version.Reported())
-	w.deploy(251, 499)
-	last := bytesOf(500)
-	t.Logf("the second deployment writes %d bytes, and the 500th %d", second, last)
+	w.deploy(deployments/2+1, deployments-1)
+	last := bytesOf(deployments)
+	t.Logf("the second deployment writes %d bytes, and the last %d", second, last)
 	if second >= 2*len(w.file) || last > second*12/10 {
 		t.Error("a deployment writes more than it changes")
 	}
