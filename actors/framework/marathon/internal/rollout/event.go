@@ -19,7 +19,8 @@ func Handle(r *pb.RolloutRecord, event Event) (changed bool) {
 	return !proto.Equal(before, r)
 }
 
-// Begun means that an app has a new target. If the target only scales the app, the rollout continues in its phase, except as in scaleDown.
+// Begun means that an app has a new target. If the target only scales the app, the rollout continues in its phase, except as in stop
+// and scaleDown.
 type Begun[I Instance] struct {
 	App    App[I]
 	Target *pb.AppVersion
@@ -37,7 +38,11 @@ func (e Begun[I]) apply(r *pb.RolloutRecord) {
 		if previous.Version != e.Target.Version {
 			r.FormerSize = int32(e.Had)
 		}
-		if e.App.Wanted < e.Had && !e.App.Named && r.Phase != pb.RolloutRecord_COMPLETE && !IsFrozen(r) {
+		switch {
+		case e.App.Wanted >= e.Had, r.Phase == pb.RolloutRecord_COMPLETE, IsFrozen(r):
+		case e.App.Wanted == 0 && !e.App.Elastic:
+			e.stop(r)
+		case !e.App.Named:
 			e.scaleDown(r)
 		}
 		return
@@ -66,6 +71,14 @@ func (e Begun[I]) apply(r *pb.RolloutRecord) {
 		default: // Another version is worth keeping only where it works.
 			slots.Count, slots.Broken = min(slots.Count, ready[slots]), 0
 		}
+	}
+}
+
+// stop freezes an update while only older instances are ready. Their slots are then held through the stop. Otherwise, the rollout would
+// be complete, and the next start would give all slots a target that has never worked.
+func (e Begun[I]) stop(r *pb.RolloutRecord) {
+	if held, ready := countReady(r, e.App.Instances); !r.Eager && len(held) > 0 && ready+e.App.Finished == 0 {
+		r.Phase, r.Reason, r.Ready = pb.RolloutRecord_FAILED, pb.RolloutRecord_SCALED_DOWN, 0
 	}
 }
 
