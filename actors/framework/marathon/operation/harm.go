@@ -51,7 +51,7 @@ func Consequences(targets []*pb.Target, c Cluster) (all []*consequence.Consequen
 // FailedVersions returns a consequence for each app of a requested rollback that would get a version that has failed.
 func FailedVersions(targets []*pb.Target, c Cluster) (all []*consequence.Consequence) {
 	for _, t := range targets {
-		if version := restoredDefinition(t, c).GetVersion(); version != "" && slices.Contains(c.History(t.Id).Failed, version) {
+		if version := restoredDefinition(t, c).GetVersion(); version != "" && c.History(t.Id).hasFailed(version) {
 			all = append(all, consequence.New(consequence.RestoreFailed, t.Id, "app %s gets its version %s, which has failed", t.Id, version))
 		}
 	}

@@ -77,6 +77,19 @@ func (h History) IsComplete(i int) bool {
 	return version > h.DeletedAt && !slices.Contains(h.Failed, version)
 }
 
+// hasFailed reports whether a version has failed, unless scaling has only replaced its deployment and then completed the update. That is
+// known once the app has another configuration: if the update was incomplete until then, the scaled versions have failed too.
+func (h History) hasFailed(version string) bool {
+	at, hasWorked := h.index(version), false
+	for i := at - 1; i >= 0; i-- {
+		if !h.haveSameConfiguration(at, i) {
+			return !hasWorked && slices.Contains(h.Failed, version)
+		}
+		hasWorked = hasWorked || h.IsComplete(i) && !h.IsStopped(i)
+	}
+	return slices.Contains(h.Failed, version)
+}
+
 // HasOtherImages reports whether the ith version is known to have other images than the jth.
 func (h History) HasOtherImages(i, j int) bool {
 	own := h.Images[h.Versions[i].GetVersion()]

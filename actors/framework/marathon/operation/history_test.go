@@ -44,6 +44,22 @@ func TestLastWorking(t *testing.T) {
 	}
 }
 
+func TestVersionThatScalingHasCompleted(t *testing.T) {
+	for history, want := range map[string]bool{
+		"a1 b1 c1":        false,
+		"a1 b1! c1":       true,
+		"a1 b1! b2 c1":    false,
+		"a1 b1! b2! c1":   true,
+		"a1 b1! b0 c1":    true,
+		"a1 b1! b2":       true,
+		"a1 b1! c1 b2 c1": true,
+	} {
+		if h, _ := historyOf(history); h.hasFailed("2") != want {
+			t.Errorf("%s: the second version has failed: %v, want %v", history, !want, want)
+		}
+	}
+}
+
 // A rollback that only undoes scaling names the version before the last update.
 func TestBeforeScaling(t *testing.T) {
 	h, _ := historyOf("a1 a0 b1! c1 c3")
