@@ -32,7 +32,10 @@ func (m *Master) appPorts(w http.ResponseWriter, r *http.Request) {
 	app, who := path.Join("/", web.Query(r).Get("app")), access.Rights(r)
 	ports := []routing.AppPort{}
 	for _, task := range m.view.TasksWithPorts() {
-		if appid.OfInstance(task.GetTaskId().GetValue()) == app && who.MayFor(rights.ViewTask, rights.TaskOwner(task, m.view.FrameworkInfo(task.GetFrameworkId().GetValue()))) {
+		if appid.OfInstance(task.GetTaskId().GetValue()) != app {
+			continue
+		}
+		if who.MayFor(rights.ViewTask, rights.TaskOwner(task, m.view.FrameworkInfo(task.GetFrameworkId().GetValue()))) {
 			ports = append(ports, portsOfTask(task, m.view.HostReport(task.GetAgentId().GetValue()))...)
 		}
 	}

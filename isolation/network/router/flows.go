@@ -72,7 +72,9 @@ func newStaleFlows() *staleFlows {
 }
 
 func newFlows() *flows {
-	return &flows{unwritten: newStaleFlows(), pending: newStaleFlows(), targets: map[netip.Addr][]netip.Addr{}, wake: make(chan struct{}, 1)}
+	return &flows{
+		unwritten: newStaleFlows(), pending: newStaleFlows(), targets: map[netip.Addr][]netip.Addr{}, wake: make(chan struct{}, 1),
+	}
 }
 
 // run searches after each call of clean that needs it.
