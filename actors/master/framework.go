@@ -67,6 +67,9 @@ type framework struct {
 	reportRevision uint64
 	// readiness is the last one that its scheduler has reported; nil if there is none.
 	readiness *wire.SchedulerReadiness
+	// answersHeartbeats means that it has reported its readiness in this subscription. missedHeartbeats counts those since its last report.
+	answersHeartbeats bool
+	missedHeartbeats  int
 
 	tasks       ordered.Set[string, *task, byTaskID]
 	unreachable ordered.Set[string, *task, byTaskID] // at most max_unreachable_tasks_per_framework

@@ -7,9 +7,11 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/demands"
+	"github.com/troupe-project/troupe/actors/internal/readiness"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/typed"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -41,11 +43,43 @@ func (m *Master) passReadiness(ctx actors.Context, f *framework, reported *wire.
 		return
 	}
 	f.readiness = next
+	if t := m.schedulerTask(f); t != nil {
+		m.sendStatus(t.framework, m.latestStatus(ctx, t))
+	}
+}
+
+// schedulerTask returns the task in which the scheduler of a framework runs; nil if it is unknown or has ended.
+func (m *Master) schedulerTask(f *framework) *task {
 	for owner := range m.frameworks.Values() {
-		if t := owner.tasks.Get(next.GetTaskId()); t != nil && t.holdsResources() && f.runsIn(t) {
-			m.sendStatus(owner, m.latestStatus(ctx, t))
+		if t := owner.tasks.Get(f.readiness.GetTaskId()); t != nil && t.holdsResources() && f.runsIn(t) {
+			return t
 		}
 	}
+	return nil
+}
+
+// maxMissedHeartbeats takes longer than the SDK holds back its reports for a stalled store.
+const maxMissedHeartbeats = 4
+
+// checkScheduler is called before each heartbeat, to which a scheduler in a task responds with its readiness. The connection of a frozen or
+// deadlocked scheduler stays open, so only the missing responses reveal it.
+func (m *Master) checkScheduler(ctx actors.Context, f *framework) {
+	if !f.answersHeartbeats {
+		return
+	}
+	if f.missedHeartbeats > 0 {
+		if t := m.schedulerTask(f); t == nil || t.agent == nil || !t.agent.responds() {
+			f.missedHeartbeats = 0 // The scheduler may work, and be cut off with its host.
+		}
+	}
+	if f.missedHeartbeats++; f.missedHeartbeats <= maxMissedHeartbeats {
+		return
+	}
+	ctx.Log().Warn().Str("framework", f.id).Msg("scheduler doesn't respond to heartbeats")
+	m.passReadiness(ctx, f, &wire.SchedulerReadiness{TaskId: f.readiness.TaskId, Reason: new(readiness.Unresponsive)})
+	f.troubles = []*trouble.Trouble{{Kind: trouble.FrameworkEnded, Text: readiness.Unresponsive}}
+	m.closeStream(f, "Scheduler does not respond to heartbeats")
+	m.disconnectFramework(ctx, f)
 }
 
 // readinessOf returns the data for the master's status of a task; nil unless a scheduler in it has reported. Of several schedulers, one

@@ -216,6 +216,7 @@ func (m *Master) unlink(ctx actors.Context, f *framework) {
 	delete(m.frameworksByPID, f.pid)
 	f.pid, f.streamID = actors.PID{}, ""
 	f.reconciliation, f.askedForAll, f.waitingStops = nil, false, nil
+	f.answersHeartbeats = false
 }
 
 func (m *Master) closeStream(f *framework, reason string) {
@@ -258,7 +259,8 @@ var heartbeatEvent = &schedulerv1.Event{Type: schedulerv1.Event_HEARTBEAT.Enum()
 // heartbeat sends the event to all frameworks at the same time, which needs only one timer. The first interval of a
 // framework can therefore be shorter.
 func (m *Master) heartbeat(ctx actors.Context) {
-	for _, f := range m.frameworks.All() {
+	for _, f := range slices.Collect(m.frameworks.Values()) { // checkScheduler can remove a framework.
+		m.checkScheduler(ctx, f)
 		m.send(f, heartbeatEvent)
 	}
 	ctx.After(heartbeatInterval, &local.HeartbeatDue{})

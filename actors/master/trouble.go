@@ -98,6 +98,7 @@ func (m *Master) reportTroubles(ctx actors.Context, from caller, report *wire.Re
 	if a := authenticate(f, from); a != accepted {
 		return a
 	}
+	f.answersHeartbeats, f.missedHeartbeats = f.answersHeartbeats || report.Readiness != nil, 0
 	if report.GetRevision() < f.reportRevision {
 		return accepted
 	}

@@ -318,17 +318,22 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 		m.markDirty(i.app.id())
 	}
 	if limit := check.GetMaxConsecutiveFailures(); limit > 0 && result.GetConsecutiveFailures() >= limit && !definition.IsPerformedByExecutor(check) {
-		s.Log().Warn().Str("task", i.taskID).Str("reason", failure).Msg("killing an unhealthy task")
-		m.sendEvent(s, "unhealthy_instance_kill_event", &pb.Event{
-			AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), Version: new(i.made.version),
-			Reason: &failure, Host: new(i.agent.Host), SlaveId: i.agent.id.Value,
-		})
-		m.noteFailure(s, i, mesos.TaskState_TASK_KILLED, "Task was killed since health check failed. Reason: "+failure,
-			&termination.Termination{Cause: termination.Unhealthy})
-		m.countFailure(s, i)
-		m.kill(s, i)
-		m.markDirty(i.app.id())
+		m.killUnhealthy(s, i, failure)
 	}
+}
+
+// killUnhealthy kills an instance, and counts that as a failure.
+func (m *Marathon) killUnhealthy(s *framework.Session, i *instance, failure string) {
+	s.Log().Warn().Str("task", i.taskID).Str("reason", failure).Msg("killing an unhealthy task")
+	m.sendEvent(s, "unhealthy_instance_kill_event", &pb.Event{
+		AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), Version: new(i.made.version),
+		Reason: &failure, Host: new(i.agent.Host), SlaveId: i.agent.id.Value,
+	})
+	m.noteFailure(s, i, mesos.TaskState_TASK_KILLED, "Task was killed since health check failed. Reason: "+failure,
+		&termination.Termination{Cause: termination.Unhealthy})
+	m.countFailure(s, i)
+	m.kill(s, i)
+	m.markDirty(i.app.id())
 }
 
 // checkResult converts the result of an executor's check to the API format.

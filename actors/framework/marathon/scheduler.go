@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
+	"github.com/troupe-project/troupe/actors/internal/readiness"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -24,12 +25,17 @@ func (i *instance) awaitsScheduler() bool { return i.record != nil && i.record.S
 
 // followScheduler applies the readiness in a status, if there is one.
 func (m *Marathon) followScheduler(s *framework.Session, i *instance, status *mesos.TaskStatus) {
-	if !i.awaitsScheduler() || status.GetSource() != mesos.TaskStatus_SOURCE_MASTER || i.record.GetKilling() {
+	if len(status.Data) == 0 || status.GetSource() != mesos.TaskStatus_SOURCE_MASTER || i.record.GetKilling() {
 		return
 	}
 	report, err := typed.Unpack[*wire.SchedulerReadiness](status.Data)
 	switch {
 	case err != nil:
+	case report.GetReason() == readiness.Unresponsive:
+		if i.runs() {
+			m.killUnhealthy(s, i, readiness.Unresponsive)
+		}
+	case !i.awaitsScheduler():
 	case report.GetReason() == "":
 		m.endSchedulerWait(i)
 	default:
