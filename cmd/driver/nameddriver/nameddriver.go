@@ -40,6 +40,8 @@ const (
 	// buildVariable is set for workers. Its value is the digest of the program, so that a new build replaces them.
 	buildVariable = "TROUPE_NAMED_BUILD"
 	imageVariable = "TROUPE_FRAMEWORK_IMAGE"
+	// traceVariable has the absolute path of --trace for workers on the host, whose working directory is their sandbox.
+	traceVariable = "TROUPE_NAMED_TRACE"
 	// Workers in containers have the name of the app with this suffix on the network, and listen on this port.
 	nameSuffix, workerPort = "-actors", ":7000"
 	// failoverTimeout is how long the workers keep running without their scheduler.
@@ -94,6 +96,7 @@ func Main(app named.App, options Options) {
 }
 
 func (p *process) runWorker() (err error) {
+	p.traceDir = cmp.Or(os.Getenv(traceVariable), p.traceDir)
 	deployment, options := named.Deployment{Store: p.Store}, driver.ExecutorOptions{Recording: p.recording(os.Getenv("MESOS_EXECUTOR_ID"))}
 	if p.image != "" {
 		options.Listen = workerPort
@@ -168,6 +171,11 @@ func (p *process) task() (*mesos.TaskInfo, error) {
 	task.Resources, task.Env = cmp.Or(task.Resources, "cpus:0.1;mem:256"), map[string]string{buildVariable: build, imageVariable: p.image}
 	maps.Copy(task.Env, p.Task.Env)
 	if p.image == "" {
+		if p.traceDir != "" {
+			if task.Env[traceVariable], err = filepath.Abs(p.traceDir); err != nil {
+				return nil, err
+			}
+		}
 		info := task.Info()
 		info.Executor.Command.Value, info.Executor.Command.Arguments = &self, append([]string{self}, os.Args[1:]...)
 		return info, nil
