@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/demands"
-	"github.com/troupe-project/troupe/actors/internal/readiness"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -30,15 +29,19 @@ func (f *framework) runsIn(t *task) bool {
 	return f.readiness.GetTaskId() == t.id() && t.isScheduler() && f.group() == secrets.GroupOf(t.proto.Labels)
 }
 
-// passReadiness stores the readiness of a scheduler, and sends a change to the framework of the scheduler's task.
+// passReadiness accepts the readiness that a scheduler has reported.
 func (m *Master) passReadiness(ctx actors.Context, f *framework, reported *wire.SchedulerReadiness) {
 	if reported == nil {
 		return
 	}
-	next := &wire.SchedulerReadiness{
+	m.setReadiness(ctx, f, &wire.SchedulerReadiness{
 		TaskId: new(shortened(reported.GetTaskId(), longestText)), Reason: new(shortened(reported.GetReason(), longestText)),
 		Failures: new(reported.GetFailures()), LastFailure: new(shortened(reported.GetLastFailure(), longestText)),
-	}
+	})
+}
+
+// setReadiness sends a change to the framework of the scheduler's task.
+func (m *Master) setReadiness(ctx actors.Context, f *framework, next *wire.SchedulerReadiness) {
 	if proto.Equal(next, f.readiness) {
 		return
 	}
@@ -76,8 +79,9 @@ func (m *Master) checkScheduler(ctx actors.Context, f *framework) {
 		return
 	}
 	ctx.Log().Warn().Str("framework", f.id).Msg("scheduler doesn't respond to heartbeats")
-	m.passReadiness(ctx, f, &wire.SchedulerReadiness{TaskId: f.readiness.TaskId, Reason: new(readiness.Unresponsive)})
-	f.troubles = []*trouble.Trouble{{Kind: trouble.FrameworkEnded, Text: readiness.Unresponsive}}
+	const reason = "its scheduler doesn't respond to the master's heartbeats"
+	m.setReadiness(ctx, f, &wire.SchedulerReadiness{TaskId: f.readiness.TaskId, Reason: new(reason), Unresponsive: new(true)})
+	f.troubles = []*trouble.Trouble{{Kind: trouble.FrameworkEnded, Text: reason}}
 	m.closeStream(f, "Scheduler does not respond to heartbeats")
 	m.disconnectFramework(ctx, f)
 }

@@ -80,6 +80,22 @@ func TestNamedActors(t *testing.T) {
 		}
 		s.awaitShards(3)
 	})
+	s.step("freeze the scheduler", true, func() {
+		var frozen string
+		for _, h := range s.hosts {
+			frozen += h.MustRun(freezeScheduler)
+		}
+		if frozen = strings.TrimSpace(frozen); frozen == "" {
+			t.Fatal("no host runs the scheduler")
+		}
+		hosttest.Eventually(t, "its task is replaced", func() error {
+			if running := first.MustRun("troupe tasks -o json"); strings.Contains(running, frozen) {
+				return errors.New("it still runs")
+			}
+			return nil
+		})
+		s.awaitShards(3)
+	})
 	s.step("delete the service, and apply it again", true, func() {
 		first.do("MESOS_CREDENTIAL=~/ann.credential troupe app delete --yes /shop/carts")
 		hosttest.Eventually(t, "the workers have ended", func() error {
@@ -113,6 +129,14 @@ func TestNamedActors(t *testing.T) {
 	})
 	s.step("lose a host", true, second.PowerOff)
 }
+
+// freezeScheduler stops the process of the scheduler if a host has it, and prints the ID of its task.
+const freezeScheduler = `for pid in $(pgrep -x carts); do
+	if grep -qzx MARATHON_APP_ID=/shop/carts /proc/$pid/environ; then
+		kill -STOP $pid
+		tr '\0' '\n' < /proc/$pid/environ | sed -n 's/^MESOS_TASK_ID=//p'
+	fi
+done`
 
 func cartsImage(t *testing.T, version string, command ...string) v1.Image {
 	path, err := processtest.Build(t.Context(), t.TempDir(), "cmd/examples/carts")

@@ -237,8 +237,10 @@ type SchedulerReadiness struct {
 	// Why the task isn't ready; empty if it is.
 	Reason *string `protobuf:"bytes,2,opt,name=reason" json:"reason,omitempty"`
 	// The number of failed attempts to become ready, and the cause of the last one.
-	Failures      *uint32 `protobuf:"varint,3,opt,name=failures" json:"failures,omitempty"`
-	LastFailure   *string `protobuf:"bytes,4,opt,name=last_failure,json=lastFailure" json:"last_failure,omitempty"`
+	Failures    *uint32 `protobuf:"varint,3,opt,name=failures" json:"failures,omitempty"`
+	LastFailure *string `protobuf:"bytes,4,opt,name=last_failure,json=lastFailure" json:"last_failure,omitempty"`
+	// Only the master sets this, when the scheduler no longer responds to heartbeats. The task should be replaced.
+	Unresponsive  *bool `protobuf:"varint,5,opt,name=unresponsive" json:"unresponsive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +301,13 @@ func (x *SchedulerReadiness) GetLastFailure() string {
 		return *x.LastFailure
 	}
 	return ""
+}
+
+func (x *SchedulerReadiness) GetUnresponsive() bool {
+	if x != nil && x.Unresponsive != nil {
+		return *x.Unresponsive
+	}
+	return false
 }
 
 // Replaces the references of a framework in some groups. Response: ReferencesPublished, after they are durable. Over HTTP:
@@ -603,12 +612,13 @@ const file_wire_frameworks_proto_rawDesc = "" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
 	"only_store\x18\x04 \x01(\bR\tonlyStore\x12=\n" +
-	"\treadiness\x18\x05 \x01(\v2\x1f.troupe.wire.SchedulerReadinessR\treadiness\"\x84\x01\n" +
+	"\treadiness\x18\x05 \x01(\v2\x1f.troupe.wire.SchedulerReadinessR\treadiness\"\xa8\x01\n" +
 	"\x12SchedulerReadiness\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bfailures\x18\x03 \x01(\rR\bfailures\x12!\n" +
-	"\flast_failure\x18\x04 \x01(\tR\vlastFailure\"\xa0\x01\n" +
+	"\flast_failure\x18\x04 \x01(\tR\vlastFailure\x12\"\n" +
+	"\funresponsive\x18\x05 \x01(\bR\funresponsive\"\xa0\x01\n" +
 	"\x11PublishReferences\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x120\n" +

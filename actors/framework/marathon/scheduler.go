@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
-	"github.com/troupe-project/troupe/actors/internal/readiness"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -31,9 +30,9 @@ func (m *Marathon) followScheduler(s *framework.Session, i *instance, status *me
 	report, err := typed.Unpack[*wire.SchedulerReadiness](status.Data)
 	switch {
 	case err != nil:
-	case report.GetReason() == readiness.Unresponsive:
+	case report.GetUnresponsive():
 		if i.runs() {
-			m.killUnhealthy(s, i, readiness.Unresponsive)
+			m.killUnhealthy(s, i, report.GetReason())
 		}
 	case !i.awaitsScheduler():
 	case report.GetReason() == "":
