@@ -91,6 +91,15 @@ func (t *Troubles) List(ctx context.Context, who rights.Set, listing Listing) []
 	return shortened(all)
 }
 
+// All returns all problems of the cluster with their keys and causes, most severe first. Their hosts include
+// those of their causes, under all names, so that a silence can use any. The caller can change the result.
+func (t *Troubles) All(ctx context.Context) []*trouble.Trouble {
+	s := t.visibleSnapshot(nil)
+	all := t.find(ctx, s)
+	s.addHostNames(all)
+	return all
+}
+
 func (t *Troubles) find(ctx context.Context, s *snapshot) []*trouble.Trouble {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

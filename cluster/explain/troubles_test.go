@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"context"
 	"io/fs"
 	"slices"
 	"strconv"
@@ -38,14 +37,6 @@ func lines(all []*trouble.Trouble) string {
 }
 
 func (s *snapshot) troubles(now time.Time) []*trouble.Trouble { return shortened(s.everyTrouble(now)) }
-
-// All returns all problems with their keys, their causes and all names of their hosts.
-func (t *Troubles) All(ctx context.Context) []*trouble.Trouble {
-	s := t.visibleSnapshot(nil)
-	all := t.find(ctx, s)
-	s.addHostNames(all)
-	return all
-}
 
 func (w *world) troubles(self *local.MasterChanged) string {
 	w.view.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Master{Master: self}}}})
