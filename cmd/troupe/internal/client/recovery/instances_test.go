@@ -79,9 +79,11 @@ func TestWarnOfLaterInstances(t *testing.T) {
 }
 
 // Without its seal, an app whose update has failed would be restored with the failed version.
-func TestSlotsStaySealed(t *testing.T) {
-	entries := []*local.Entry{{Key: "marathon/lost/operation/1"}, {Key: "marathon/lost/seal/db"}}
-	if err := adaptMarathon(&entries, nil, false); err != nil || len(entries) != 1 || entries[0].Key != "marathon/lost/seal/db" {
-		t.Errorf("got %v, %v, want only the seal", entries, err)
+// Without its stop, requests would wake it.
+func TestSealsAndStopsRemain(t *testing.T) {
+	entries := []*local.Entry{{Key: "marathon/lost/operation/1"}, {Key: "marathon/lost/seal/db"}, {Key: "marathon/lost/message/web"}}
+	err := adaptMarathon(&entries, nil, false)
+	if err != nil || len(entries) != 2 || entries[0].Key != "marathon/lost/message/web" || entries[1].Key != "marathon/lost/seal/db" {
+		t.Errorf("got %v, %v, want only the stop and the seal", entries, err)
 	}
 }

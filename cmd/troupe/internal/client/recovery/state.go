@@ -52,8 +52,9 @@ const (
 	keyApp             = "marathon/app"
 	keyInstance        = "marathon/instance/"
 	keyVolume          = "marathon/volume/"
-	keyIngress         = "marathon/lost/"     // the load balancers of the former hosts, and the problems that they have seen
-	keySeal            = keyIngress + "seal/" // shows that the slots of a rollout are valid
+	keyIngress         = "marathon/lost/"        // the load balancers of the former hosts, and the problems that they have seen
+	keySeal            = keyIngress + "seal/"    // shows that the slots of a rollout are valid
+	keyStop            = keyIngress + "message/" // tells a stopped app from a sleeping one
 	keyJobDrill        = "chronos/drill"
 	keyJob             = "chronos/job/"
 	keyBatchHeader     = "batch/header"
@@ -292,7 +293,7 @@ func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool
 		}
 	}
 	*entries = slices.DeleteFunc(*entries, func(entry *local.Entry) bool {
-		return hasPrefix(snapshots.DrillKey, keyIngress)(entry) && !hasPrefix(keySeal)(entry)
+		return hasPrefix(snapshots.DrillKey, keyIngress)(entry) && !hasPrefix(keySeal, keyStop)(entry)
 	})
 	err = cmp.Or(
 		err,
