@@ -115,7 +115,7 @@ func (l *Ledger) Full() string {
 	if l.bytes < Limit {
 		return ""
 	}
-	return fmt.Sprintf("the scheduler's store has reached its limit of %d MB; reset states, or use PostgreSQL", Limit>>20)
+	return fmt.Sprintf("the scheduler's store has reached its limit of %d MB; reset the states that are no longer needed", Limit>>20)
 }
 
 func (l *Ledger) apply(request *shards.Sync, change *Change) {
