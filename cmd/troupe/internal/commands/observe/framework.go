@@ -140,6 +140,8 @@ func (f program) record(ctx context.Context, settings recording, out, notes io.W
 		r.printGaps(notes, "The recording of "+processes[i].String())
 		if !r.isEmpty() {
 			files, size = files+1, size+r.size
+		} else if failures[i] == nil {
+			fmt.Fprintf(notes, "No message of %s was recorded.\n", processes[i])
 		}
 	}
 	if files == 0 {
