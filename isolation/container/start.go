@@ -254,8 +254,8 @@ func (s *shimPool) keep(idle *idleShim) {
 // renewDelay is the time between a launch and the start of a shim for the next one. The command gets the processors first.
 const renewDelay = 50 * time.Millisecond
 
-// renew starts a shim in advance if there is no idle one. It ignores errors, because the next launch tries again. While other
-// launches hold a start slot, it does nothing, or a burst of short commands would start most of its shims instead of reusing them.
+// renew starts a shim in advance if there is no idle one. It ignores errors, because the next launch tries again. It does nothing
+// during other launches, so that short commands reuse the shims of those that have finished.
 func (s *shimPool) renew() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
