@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -55,27 +56,14 @@ func UserOf(taskID string, labels *mesos.Labels) User {
 	return User{Group: GroupOf(labels), Service: serviceOfTask(taskID), Confined: IsConfined(labels)}
 }
 
-// AppInfixes separate the path of an app from the unique part in the IDs of its instances, runs and pulls.
-var AppInfixes = []string{".instance-", ".run-", ".pull-"}
-
-// JobPrefix begins the IDs of the tasks of jobs, which continue with TIME:ATTEMPT:NAME:ARGUMENTS.
-const JobPrefix = "ct:"
-
 func serviceOfTask(id string) string {
-	if rest, isOfJob := strings.CutPrefix(id, JobPrefix); isOfJob {
+	if rest, isOfJob := strings.CutPrefix(id, appid.JobPrefix); isOfJob {
 		if parts := strings.SplitN(rest, ":", 4); len(parts) == 4 {
 			return ServiceOfJob(parts[2])
 		}
 		return ""
 	}
-	end := -1
-	for _, infix := range AppInfixes {
-		end = max(end, strings.LastIndex(id, infix)) // The app's own name can contain one.
-	}
-	if end < 0 {
-		return ""
-	}
-	return "/" + strings.ReplaceAll(id[:end], "_", "/")
+	return appid.OfTask(id, appid.Infixes...)
 }
 
 // ServiceOfJob returns the ID of the service that becomes the job with this name.

@@ -7,10 +7,10 @@ import (
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
-	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // The master admits each task when it is launched. Chronos applies the same function to a draft, so that it refuses a job whose
@@ -32,7 +32,7 @@ func draftTask(job *pb.Job) *mesos.TaskInfo {
 		return nil
 	}
 	task := &mesos.TaskInfo{Command: &mesos.CommandInfo{Environment: &mesos.Environment{}}, Labels: scopeLabels(job), Container: container(job)}
-	task.TaskId = &mesos.TaskID{Value: new(secrets.JobPrefix + "0:0:" + job.Name + ":")}
+	task.TaskId = &mesos.TaskID{Value: new(appid.JobPrefix + "0:0:" + job.Name + ":")}
 	if len(job.Fetch) > 0 || programURI(job.Command) != nil {
 		task.Command.Uris = []*mesos.CommandInfo_URI{{}}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -116,13 +117,13 @@ func condition(state mesos.TaskState) string {
 
 // sendUnknownTaskEvent reports the end of a task that belongs to no app.
 func (m *Marathon) sendUnknownTaskEvent(s *framework.Session, status *mesos.TaskStatus) {
-	path, rest, ours := strings.Cut(status.GetTaskId().GetValue(), instanceInfix)
+	path, rest, ours := strings.Cut(status.GetTaskId().GetValue(), appid.InstanceInfix)
 	if !ours {
 		return
 	}
 	own, _, _ := strings.Cut(rest, ".")
 	m.sendEvent(s, "unknown_instance_terminated_event", &pb.Event{
-		InstanceId: new(path + instanceInfix + own), RunSpecId: new("/" + strings.ReplaceAll(path, "_", "/")), Condition: new(condition(status.GetState())),
+		InstanceId: new(path + appid.InstanceInfix + own), RunSpecId: new("/" + strings.ReplaceAll(path, "_", "/")), Condition: new(condition(status.GetState())),
 	})
 }
 

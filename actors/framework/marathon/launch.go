@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/version"
@@ -40,9 +41,6 @@ func (m *Marathon) launchOf(d *demand, i *instance, offer *mesos.Offer, taken re
 	}
 }
 
-// instanceInfix separates the app's path from the unique part of an instance ID.
-const instanceInfix = ".instance-"
-
 // nextTask continues an instance whose last task has ended by itself, or creates a new one.
 func (m *Marathon) nextTask(s *framework.Session, q *demand, offer *mesos.Offer, ports []int32) *instance {
 	a := q.app
@@ -74,7 +72,7 @@ func (a *app) releaseID(i *instance, end *mesos.TaskStatus) {
 
 // newInstance creates an instance with a new ID.
 func (m *Marathon) newInstance(s *framework.Session, d *demand, offer *mesos.Offer, ports []int32, suffix string) *instance {
-	id := strings.Join(definition.Segments(d.appID()), "_") + instanceInfix + s.NewID() + suffix
+	id := strings.Join(definition.Segments(d.appID()), "_") + appid.InstanceInfix + s.NewID() + suffix
 	return m.instanceOf(s, d, offer, ports, id)
 }
 

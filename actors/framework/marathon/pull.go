@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
 )
@@ -182,7 +183,7 @@ func (m *Marathon) ensurePull(s *framework.Session, a *app, image *pb.App, on *a
 func (m *Marathon) queuePull(s *framework.Session, p *pull) {
 	p.enter(s, pullWaiting, pullOfferTimeout)
 	m.withdraw(&p.app.pulls.request) // A new request revives declined offers.
-	p.app.pulls.request = m.request(s, &demand{purpose: forPull, key: p.app.id() + pullInfix, app: p.app, version: p.definition}, 1)
+	p.app.pulls.request = m.request(s, &demand{purpose: forPull, key: p.app.id() + appid.PullInfix, app: p.app, version: p.definition}, 1)
 }
 
 // enter sets the state, and a timer unless the timeout is 0.

@@ -8,17 +8,14 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // This file describes the tasks of pulls (pull.go).
 
-const (
-	// pullInfix separates the app's path from the unique part of a task's ID.
-	pullInfix = ".pull-"
-	// A pull uses at most these resources, and less on an agent that is nearly full.
-	pullCPUs, pullMem = 0.01, 32
-)
+// A pull uses at most these resources, and less on an agent that is nearly full.
+const pullCPUs, pullMem = 0.01, 32
 
 // launchPull launches the task of a pull if the offer is suitable.
 func (m *Marathon) launchPull(s *framework.Session, p *pull, on *placement.Offer) {
@@ -36,7 +33,7 @@ func (m *Marathon) launchPull(s *framework.Session, p *pull, on *placement.Offer
 	on.Room = on.Room.Subtract(found.Taken)
 	p.enter(s, pullActive, 0)
 	p.task = &instance{
-		taskID: strings.Join(definition.Segments(p.app.id()), "_") + pullInfix + s.NewID(), app: p.app, state: mesos.TaskState_TASK_STAGING,
+		taskID: strings.Join(definition.Segments(p.app.id()), "_") + appid.PullInfix + s.NewID(), app: p.app, state: mesos.TaskState_TASK_STAGING,
 		agent: m.agentAt(on.Offer.GetAgentId().GetValue(), placement.LocationOf(on.Offer)),
 		made:  &origin{version: p.app.current().GetVersion(), configuration: p.app.pulls.configuration},
 	}

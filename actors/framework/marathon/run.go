@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
 )
@@ -35,8 +36,6 @@ const (
 )
 
 const (
-	// runInfix separates the app's path from the unique part of a run's ID.
-	runInfix = ".run-"
 	// runLease is how long a one-off command continues without its client.
 	runLease = time.Minute
 	// Finished runs are listed for runRetention, but only the latest rememberedRuns.
@@ -74,7 +73,7 @@ func (r *run) due(kind pb.RunDue_Kind) *pb.RunDue { return &pb.RunDue{Id: r.id()
 // addRun creates a run. settings contains its deployment, timeout and whether it is detached. member is nil unless it is for a member.
 func (m *Marathon) addRun(s *framework.Session, def *pb.App, member *int32, settings *pb.Run) *run {
 	r := &run{record: &pb.RunRecord{Run: settings, Definition: def, Member: member}}
-	settings.Id = strings.Join(definition.Segments(def.GetId()), "_") + runInfix + s.NewID()
+	settings.Id = strings.Join(definition.Segments(def.GetId()), "_") + appid.RunInfix + s.NewID()
 	settings.AppId, settings.Version, settings.Cmd, settings.Args = def.GetId(), def.GetVersion(), def.GetCmd(), def.Args
 	if settings.CreatedAt = timestamp(s); member == nil {
 		settings.OmittedVolumes = m.volumeView().OmitHeldVolumes(def)

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -169,7 +170,7 @@ func (m *Marathon) replace(s *framework.Session, i *instance) bool {
 // failure returns the event for the counted failures of an app, given the last failed task.
 func (a *app) failure(taskID string) rollout.Failed {
 	failed := rollout.Failed{Reason: pb.RolloutRecord_CRASHED, Failures: a.record.GetFailures(), Ready: a.readyOrFinished(), Final: a.record.Abandoned != nil}
-	if !strings.Contains(taskID, instanceInfix) { // It is the task of a pull.
+	if !strings.Contains(taskID, appid.InstanceInfix) { // It is the task of a pull.
 		failed.Reason = pb.RolloutRecord_NO_IMAGE
 	}
 	return failed

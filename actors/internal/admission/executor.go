@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -35,8 +36,8 @@ func (c *checker) checkExecutor(executor *mesos.ExecutorInfo) {
 	if need := resources.New(executor.Resources...); need.CPUs() == 0 || need.Mem() == 0 {
 		c.report("/executor/resources", errors.New("a confined executor must request both cpus and mem"))
 	}
-	if slices.ContainsFunc(secrets.AppInfixes, func(part string) bool { return strings.Contains(executor.ExecutorId.GetValue(), part) }) {
-		c.report("/executor/executorId", fmt.Errorf("it can't contain any of %q, which are reserved for apps", secrets.AppInfixes))
+	if slices.ContainsFunc(appid.Infixes, func(part string) bool { return strings.Contains(executor.ExecutorId.GetValue(), part) }) {
+		c.report("/executor/executorId", fmt.Errorf("it can't contain any of %q, which are reserved for apps", appid.Infixes))
 	}
 	for i, volume := range executor.Container.GetVolumes() {
 		// The master resolves named volumes, and counts their writers, only for the containers of tasks.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -191,7 +192,7 @@ func checkSubmitted(task *mesos.TaskInfo, confined bool) error {
 	if !confined {
 		return nil
 	}
-	for _, part := range secrets.AppInfixes { // Components derive the app of a task from its ID.
+	for _, part := range appid.Infixes { // Components derive the app of a task from its ID.
 		if strings.Contains(task.GetTaskId().GetValue(), part) {
 			return fmt.Errorf("the ID of a confined task can't contain '%s', which is reserved for apps", part)
 		}

@@ -130,21 +130,14 @@ type Task struct {
 }
 
 // AppOf returns the app whose instances, releases or other runs have IDs like this one, or "".
-func AppOf(id string) string {
-	for _, infix := range []string{".instance-", ".run-"} {
-		if at := strings.LastIndex(id, infix); at > 0 && !strings.HasPrefix(id, "ct:") {
-			return "/" + strings.ReplaceAll(id[:at], "_", "/")
-		}
-	}
-	return ""
-}
+func AppOf(id string) string { return appid.OfTask(id, appid.InstanceInfix, appid.RunInfix) }
 
 // MaySelect reports whether tasks of an executor can be selected. It saves reading the checkpoints of other apps and jobs.
 func (q Query) MaySelect(executor string) bool {
 	switch app := AppOf(executor); {
 	case q.Task != "":
 		return true
-	case strings.HasPrefix(executor, "ct:"):
+	case strings.HasPrefix(executor, appid.JobPrefix):
 		return q.App == ""
 	default:
 		return app == "" || q.selectsApp(app)

@@ -28,16 +28,6 @@ func TopLevel(id string) string {
 	return name
 }
 
-// OfInstance returns the app or pod that the ID of an instance's task begins with. It is empty for all other tasks.
-func OfInstance(task string) string {
-	end := strings.LastIndex(task, ".instance-") // The app's own name can contain this.
-	isOfJob := strings.HasPrefix(task, "ct:")    // Such an ID ends with the job's arguments, which can contain anything.
-	if end <= 0 || isOfJob {
-		return ""
-	}
-	return "/" + strings.ReplaceAll(task[:end], "_", "/")
-}
-
 // Inside reports whether an ID is in a group or its subgroups.
 func Inside(id, group string) bool {
 	if group == "/" {

@@ -29,21 +29,6 @@ func TestTopLevel(t *testing.T) {
 	}
 }
 
-func TestOfInstance(t *testing.T) {
-	for task, want := range map[string]string{
-		"shop_web.instance-88bf72cc._app.1":           "/shop/web",
-		"shop_db.instance-1.instance-88bf72cc._app.1": "/shop/db.instance-1",
-		"shop_pair.instance-88bf72cc.sidecar":         "/shop/pair",
-		"shop_web.run-88bf72cc":                       "",
-		"ct:1:0:backup:--host=db.instance-1":          "",
-		"hello":                                       "",
-	} {
-		if got := OfInstance(task); got != want {
-			t.Errorf("the app of %s is %q, want %q", task, got, want)
-		}
-	}
-}
-
 // An app whose name only begins with that of a group is not in it.
 func TestInside(t *testing.T) {
 	for _, c := range []struct {
