@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"encoding/base64"
 	"flag"
 	"fmt"
 	"maps"
@@ -12,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/statestore"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
@@ -62,7 +66,7 @@ func TestSoak(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(samples)) {
 		t.Log(name, samples[name])
-		if name != logSize && keepsGrowing(samples[name]) {
+		if name != logSize && name != historySize && keepsGrowing(samples[name]) {
 			t.Errorf("the %s keeps growing", name)
 		}
 	}
@@ -130,7 +134,6 @@ func (h *host) measureResources() map[string]int {
 		"number of network interfaces": "grep --count : /proc/net/dev",
 		"number of processes":          "pgrep --count .",
 		logSize:                        "du --apparent-size -k /var/lib/mesos/quorum/log | cut -f1",
-		stateSize:                      "rm -f state; troupe backup state >& /dev/null && du --apparent-size -k state | cut -f1",
 		diskUsage:                      "df --output=pcent /var/lib/mesos | tr -dc 0-9",
 	}
 	for _, daemon := range soakedServices {
@@ -139,6 +142,7 @@ func (h *host) measureResources() map[string]int {
 		scripts["number of open files of "+daemon] = "ls " + process + "/fd | wc -l"
 	}
 	amounts := map[string]int{"number of network rules": strings.Count(h.OutputInNetwork("nft list ruleset"), "\n")}
+	amounts[stateSize], amounts[historySize] = h.measureState()
 	for name, script := range scripts {
 		amount, err := strconv.Atoi(strings.TrimSpace(h.MustRun(script)))
 		if err != nil {
@@ -149,13 +153,36 @@ func (h *host) measureResources() map[string]int {
 	return amounts
 }
 
+// measureState returns the sizes in KB of the masters' state without the history of problems and deployments, and of that history.
+func (h *host) measureState() (state, history int) {
+	encoded := h.MustRun("rm -f state; troupe backup state >& /dev/null && base64 state")
+	backup, err := statestore.ReadBackup(base64.NewDecoder(base64.StdEncoding, strings.NewReader(encoded)))
+	if err != nil {
+		h.t.Fatal("read the backup:", err)
+	}
+	entries := backup.Entries
+	for _, framework := range backup.Frameworks {
+		entries = append(entries, framework.Entries...)
+	}
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Key, "alert-1/problem-") {
+			history += proto.Size(entry)
+		} else {
+			state += proto.Size(entry)
+		}
+	}
+	return state >> 10, history >> 10
+}
+
 const (
 	// Marathon's cache of definitions in JSON fills and empties within seven rounds. Each quarter of the samples must contain a cycle.
 	minSamples = 32
 	// The log is meant to grow, until a master replaces 4 MB of entries with a snapshot of its state.
-	logSize   = "size of the masters' log (KB)"
-	stateSize = "size of the masters' state (KB)"
-	diskUsage = "usage of the disk (%)"
+	logSize = "size of the masters' log (KB)"
+	// The history is meant to grow, until it has 5,000 deployments.
+	historySize = "size of the history of problems and deployments (KB)"
+	stateSize   = "size of the masters' remaining state (KB)"
+	diskUsage   = "usage of the disk (%)"
 )
 
 // soakLimits contains the maximum of some amounts, by their names. The state grows during the first ten minutes, because Marathon keeps
@@ -163,6 +190,7 @@ const (
 var soakLimits = map[string]int{
 	logSize:                        (4 + 4) << 10, // The entries, and a snapshot of the state.
 	stateSize:                      3 << 10,       // With a copy of its file in each version, the wiki would need 43 MB.
+	historySize:                    1500,          // A deployment has about 280 bytes.
 	diskUsage:                      84,            // Agents report 85 % as a problem.
 	"memory of troupe-master (KB)": 150 << 10,
 }
