@@ -33,7 +33,7 @@ func TestDjango(t *testing.T) {
 		if output, status, _ := first.Run(variables + " troupe apply --timeout=20s compose.yaml"); status == 0 {
 			t.Fatalf("the update with %s has succeeded: %s", variables, output)
 		}
-		first.awaitOutput("troupe why shop/web", reason)
+		first.awaitOutput("troupe why shop/web", "rolled back automatically .*"+reason)
 		expectVersion("2")
 	}
 

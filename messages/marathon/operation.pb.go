@@ -1677,8 +1677,10 @@ type Failure struct {
 	Abort *Abort                 `protobuf:"bytes,5,opt,name=abort" json:"abort,omitempty"`
 	// The version that a rollback of the app would restore; empty if none would help.
 	WorkingVersion string `protobuf:"bytes,6,opt,name=working_version,json=workingVersion" json:"working_version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For STALLED: how the new instances failed their checks, if that is known.
+	Cause         string `protobuf:"bytes,7,opt,name=cause" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Failure) Reset() {
@@ -1749,6 +1751,13 @@ func (x *Failure) GetAbort() *Abort {
 func (x *Failure) GetWorkingVersion() string {
 	if x != nil {
 		return x.WorkingVersion
+	}
+	return ""
+}
+
+func (x *Failure) GetCause() string {
+	if x != nil {
+		return x.Cause
 	}
 	return ""
 }
@@ -2229,14 +2238,15 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\"-\n" +
 	"\x04Kind\x12\r\n" +
 	"\tLOST_HOST\x10\x00\x12\x16\n" +
-	"\x12STARTING_ON_VOLUME\x10\x01\"\xfe\x02\n" +
+	"\x12STARTING_ON_VOLUME\x10\x01\"\x94\x03\n" +
 	"\aFailure\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.troupe.marathon.Failure.KindR\x04kind\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x120\n" +
 	"\x04task\x18\x03 \x01(\v2\x1c.troupe.marathon.TaskFailureR\x04task\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x05R\x05count\x12,\n" +
 	"\x05abort\x18\x05 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12'\n" +
-	"\x0fworking_version\x18\x06 \x01(\tR\x0eworkingVersion\"\x89\x01\n" +
+	"\x0fworking_version\x18\x06 \x01(\tR\x0eworkingVersion\x12\x14\n" +
+	"\x05cause\x18\a \x01(\tR\x05cause\"\x89\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aCRASHED\x10\x00\x12\v\n" +
 	"\aSTALLED\x10\x01\x12\v\n" +

@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/messages/exposure"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/reason"
 )
 
 // This file has the facts from which package operation chooses a rollback, and refuses those that harm.
@@ -178,6 +180,16 @@ func (v appsView) FailsChecks(id string) bool {
 		hasVerdict := i.record.GetMinRunningTime() == nil && (len(a.definition().HealthChecks) == 0 || i.unhealthy() || i.healthy())
 		return !i.stale(a.definition()) && i.runs() && !i.ready() && hasVerdict
 	})
+}
+
+func (v appsView) DescribeChecks(id string) string {
+	a := v.find(id)
+	if a == nil {
+		return ""
+	}
+	d := &diagnosis{Marathon: v.m, s: v.s, a: a, id: id}
+	d.explainChecks(slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return i.stale(a.definition()) }))
+	return fmt.Sprintf("%.200s", reason.Obstacle(d.reasons).GetText())
 }
 
 func (v appsView) ChangedSecrets(id, since string) (names []string) {

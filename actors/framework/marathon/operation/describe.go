@@ -16,6 +16,8 @@ func Describe(failure *pb.Failure) string {
 	case failure.Kind == pb.Failure_CRASHED:
 		message := cmp.Or(text.FirstLine(failure.Task.GetMessage()), failure.Task.GetState())
 		return fmt.Sprintf("new instances of %s kept failing: %.200s", failure.AppId, message)
+	case failure.Kind == pb.Failure_STALLED && failure.Cause != "":
+		return fmt.Sprintf("the new version of %s wasn't ready in time: %s", failure.AppId, failure.Cause)
 	case failure.Kind == pb.Failure_STALLED:
 		return "the new instances of " + failure.AppId + " weren't ready in time"
 	case failure.Kind == pb.Failure_ABORTED:

@@ -38,6 +38,7 @@ func beginFirstDeployment(t *testing.T, volumes ...*pb.Volume) *firstDeployment 
 
 func (d *firstDeployment) Now() time.Time                   { return d.now }
 func (d *firstDeployment) WakeAfter(time.Duration)          {}
+func (d *firstDeployment) DescribeChecks(string) string     { return "" }
 func (d *firstDeployment) App(string) *pb.AppStatus         { return d.app }
 func (d *firstDeployment) Definition(string) *pb.App        { return d.app.App }
 func (d *firstDeployment) History(string) History           { return History{} }

@@ -71,6 +71,8 @@ type Cluster interface {
 	Project(group string) Project
 	// FailsChecks reports whether an instance with the latest definition runs, and its checks keep it from being ready.
 	FailsChecks(id string) bool
+	// DescribeChecks returns a clause about how such an instance fails them; empty if that isn't known.
+	DescribeChecks(id string) string
 	// ChangedSecrets returns the secrets of an app that have got new values after one of its versions.
 	ChangedSecrets(id, version string) []string
 	// Objection returns why an automatic rollback would be refused, or its first consequence; empty if nothing speaks against it.

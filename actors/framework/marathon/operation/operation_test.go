@@ -46,6 +46,7 @@ func stateOf(t *testing.T, definitions ...string) *state {
 
 func (s *state) Now() time.Time                   { return s.now }
 func (s *state) WakeAfter(time.Duration)          {}
+func (s *state) DescribeChecks(string) string     { return "" }
 func (s *state) App(id string) *pb.AppStatus      { return s.apps[id] }
 func (s *state) Deployments() []*pb.Deployment    { return nil }
 func (s *state) Deployment(string) *pb.Deployment { return nil }
