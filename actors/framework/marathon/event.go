@@ -123,7 +123,8 @@ func (m *Marathon) sendUnknownTaskEvent(s *framework.Session, status *mesos.Task
 	}
 	own, _, _ := strings.Cut(rest, ".")
 	m.sendEvent(s, "unknown_instance_terminated_event", &pb.Event{
-		InstanceId: new(path + appid.InstanceInfix + own), RunSpecId: new("/" + strings.ReplaceAll(path, "_", "/")), Condition: new(condition(status.GetState())),
+		InstanceId: new(path + appid.InstanceInfix + own), RunSpecId: new("/" + strings.ReplaceAll(path, "_", "/")),
+		Condition: new(condition(status.GetState())),
 	})
 }
 

@@ -33,7 +33,8 @@ func (m *Marathon) launchPull(s *framework.Session, p *pull, on *placement.Offer
 	on.Room = on.Room.Subtract(found.Taken)
 	p.enter(s, pullActive, 0)
 	p.task = &instance{
-		taskID: strings.Join(definition.Segments(p.app.id()), "_") + appid.PullInfix + s.NewID(), app: p.app, state: mesos.TaskState_TASK_STAGING,
+		taskID: strings.Join(definition.Segments(p.app.id()), "_") + appid.PullInfix + s.NewID(), app: p.app,
+		state: mesos.TaskState_TASK_STAGING,
 		agent: m.agentAt(on.Offer.GetAgentId().GetValue(), placement.LocationOf(on.Offer)),
 		made:  &origin{version: p.app.current().GetVersion(), configuration: p.app.pulls.configuration},
 	}

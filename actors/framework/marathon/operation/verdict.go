@@ -110,7 +110,8 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 		return isReached(t) && (app == nil || !o.isComplete(app) || unreadyCanaries(app) != nil)
 	}
 	id := cmp.Or(ordered.First(open, isLate), ordered.First(open, isReached), open[0]).Id
-	failure := &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure(), Cause: o.cluster.DescribeChecks(id)}
+	failure := &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure()}
+	failure.Cause = o.cluster.DescribeChecks(id)
 	if o.noteFailure(part, failure); rollsBack || o.undoesStall(part, open) {
 		o.fail(part, failure)
 	}
