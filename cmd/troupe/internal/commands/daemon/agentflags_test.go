@@ -51,6 +51,10 @@ func TestInstalledLibmesos(t *testing.T) {
 
 // As in Mesos, a folder with network configurations enables network/cni.
 func TestNetworksEnableTheirIsolator(t *testing.T) {
+	automatic := isolators.Auto
+	if isolators.WhyNoImages() != "" { // Otherwise, auto includes the isolator.
+		automatic += ",network/cni"
+	}
 	for _, test := range []struct {
 		args []string
 		want string
@@ -58,7 +62,7 @@ func TestNetworksEnableTheirIsolator(t *testing.T) {
 		{nil, isolators.Auto},
 		{[]string{"--network_cni_config_dir=/networks", "--isolation="}, isolators.Default + ",network/cni"}, // which then reports the missing flag
 		{[]string{"--isolation=disk/du"}, "disk/du"},
-		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins"}, isolators.Auto},
+		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins"}, automatic},
 		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins", "--isolation="}, isolators.Default + ",network/cni"},
 		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins", "--isolation=disk/du,network/ports"}, "disk/du,network/ports,network/cni"},
 		{[]string{"--network_cni_config_dir=/networks", "--network_cni_plugins_dir=/plugins", "--isolation=network/cni,disk/du"}, "network/cni,disk/du"},
