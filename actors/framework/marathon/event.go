@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -117,14 +118,15 @@ func condition(state mesos.TaskState) string {
 
 // sendUnknownTaskEvent reports the end of a task that belongs to no app.
 func (m *Marathon) sendUnknownTaskEvent(s *framework.Session, status *mesos.TaskStatus) {
-	path, rest, ours := strings.Cut(status.GetTaskId().GetValue(), appid.InstanceInfix)
-	if !ours {
+	task := status.GetTaskId().GetValue()
+	app := appid.OfInstance(task)
+	if app == "" {
 		return
 	}
-	own, _, _ := strings.Cut(rest, ".")
+	prefix := definition.FlatID(app) + appid.InstanceInfix
+	unique, _, _ := strings.Cut(strings.TrimPrefix(task, prefix), ".")
 	m.sendEvent(s, "unknown_instance_terminated_event", &pb.Event{
-		InstanceId: new(path + appid.InstanceInfix + own), RunSpecId: new("/" + strings.ReplaceAll(path, "_", "/")),
-		Condition: new(condition(status.GetState())),
+		InstanceId: new(prefix + unique), RunSpecId: &app, Condition: new(condition(status.GetState())),
 	})
 }
 

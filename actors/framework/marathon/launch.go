@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
@@ -72,7 +71,7 @@ func (a *app) releaseID(i *instance, end *mesos.TaskStatus) {
 
 // newInstance creates an instance with a new ID.
 func (m *Marathon) newInstance(s *framework.Session, d *demand, offer *mesos.Offer, ports []int32, suffix string) *instance {
-	id := strings.Join(definition.Segments(d.appID()), "_") + appid.InstanceInfix + s.NewID() + suffix
+	id := definition.FlatID(d.appID()) + appid.InstanceInfix + s.NewID() + suffix
 	return m.instanceOf(s, d, offer, ports, id)
 }
 

@@ -1,8 +1,6 @@
 package marathon
 
 import (
-	"strings"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
@@ -33,7 +31,7 @@ func (m *Marathon) launchPull(s *framework.Session, p *pull, on *placement.Offer
 	on.Room = on.Room.Subtract(found.Taken)
 	p.enter(s, pullActive, 0)
 	p.task = &instance{
-		taskID: strings.Join(definition.Segments(p.app.id()), "_") + appid.PullInfix + s.NewID(), app: p.app,
+		taskID: definition.FlatID(p.app.id()) + appid.PullInfix + s.NewID(), app: p.app,
 		state: mesos.TaskState_TASK_STAGING,
 		agent: m.agentAt(on.Offer.GetAgentId().GetValue(), placement.LocationOf(on.Offer)),
 		made:  &origin{version: p.app.current().GetVersion(), configuration: p.app.pulls.configuration},

@@ -73,7 +73,7 @@ func (r *run) due(kind pb.RunDue_Kind) *pb.RunDue { return &pb.RunDue{Id: r.id()
 // addRun creates a run. settings contains its deployment, timeout and whether it is detached. member is nil unless it is for a member.
 func (m *Marathon) addRun(s *framework.Session, def *pb.App, member *int32, settings *pb.Run) *run {
 	r := &run{record: &pb.RunRecord{Run: settings, Definition: def, Member: member}}
-	settings.Id = strings.Join(definition.Segments(def.GetId()), "_") + appid.RunInfix + s.NewID()
+	settings.Id = definition.FlatID(def.GetId()) + appid.RunInfix + s.NewID()
 	settings.AppId, settings.Version, settings.Cmd, settings.Args = def.GetId(), def.GetVersion(), def.GetCmd(), def.Args
 	if settings.CreatedAt = timestamp(s); member == nil {
 		settings.OmittedVolumes = m.volumeView().OmitHeldVolumes(def)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -170,7 +169,7 @@ func (m *Marathon) replace(s *framework.Session, i *instance) bool {
 // failure returns the event for the counted failures of an app, given the last failed task.
 func (a *app) failure(taskID string) rollout.Failed {
 	failed := rollout.Failed{Reason: pb.RolloutRecord_CRASHED, Failures: a.record.GetFailures(), Ready: a.readyOrFinished(), Final: a.record.Abandoned != nil}
-	if !strings.Contains(taskID, appid.InstanceInfix) { // It is the task of a pull.
+	if appid.OfTask(taskID, appid.PullInfix) != "" {
 		failed.Reason = pb.RolloutRecord_NO_IMAGE
 	}
 	return failed

@@ -3,9 +3,9 @@ package view
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/porttable"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -87,12 +87,11 @@ func (v *OfMaster) Confinement() (isLimited bool, taskPorts *mesos.Value_Ranges)
 
 // ConfinedGroups returns routing.PortGroups of an app's confined instance; nil if it has none.
 func (v *OfMaster) ConfinedGroups(app string) []string {
-	prefix := strings.ReplaceAll(strings.TrimPrefix(app, "/"), "/", "_") + ".instance-"
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	for node := range v.frameworks.Read {
 		for task := range node.tasks[local.TaskChanged_ACTIVE].Read {
-			isOwn := strings.HasPrefix(task.GetTaskId().GetValue(), prefix) && secrets.GroupOf(task.Labels) == path.Dir(app)
+			isOwn := secrets.GroupOf(task.Labels) == path.Dir(app) && appid.OfInstance(task.GetTaskId().GetValue()) == app
 			if isOwn && secrets.IsConfined(task.Labels) && !task.GetState().IsTerminal() {
 				return routing.PortGroups(path.Dir(app), task.Container)
 			}
