@@ -82,7 +82,8 @@ var packaged = map[string]string{
 	"batch":   imageArchives + services() + startQueue + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
 	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"ci":      shopProject + services("marathon", "chronos") + firstInvitation + "\necho \"ann:$(openssl passwd -apr1 sesame)\" | troupe secret set preview/users",
-	"deploy": shopProject + services("marathon") + `sed -i /report:/d compose.yaml; troupe apply compose.yaml
+	"deploy": shopProject + services("marathon") + `sed -i /report:/d compose.yaml
+		until troupe apply compose.yaml; do sleep 0.1; done # The master lists Marathon before Marathon has its response.
 		echo MAIL_PASSWORD=first >> .env; echo second > password.txt`,
 	// The host can't reach any ACME server.
 	"domains": shopProject + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
@@ -104,7 +105,8 @@ var packaged = map[string]string{
 	"slurm":          services() + startQueue,
 	"teams": imageArchives + services("marathon") +
 		`echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml
-		troupe token create ci --deployer=/shop > ci.credential; troupe apply --credential=ci.credential shop.yaml`,
+		troupe token create ci --deployer=/shop > ci.credential
+		until troupe apply --credential=ci.credential shop.yaml; do sleep 0.1; done`,
 	"troubleshooting": services(),
 }
 
