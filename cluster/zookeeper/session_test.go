@@ -81,8 +81,8 @@ func ownerOf(t *testing.T, session *zookeeper.Session, node string) int64 {
 		_, stat, err := session.Conn.Exists(node)
 		if err == nil {
 			return stat.EphemeralOwner
-		} else if time.Since(started) > patience {
-			t.Fatal(err)
+		} else if session.Err() != nil || time.Since(started) > patience {
+			t.Fatalf("%v; the session's error is %v", err, session.Err())
 		}
 	}
 }
@@ -112,13 +112,15 @@ func TestNegotiatedSessionTimeout(t *testing.T) {
 // expire.
 func TestSessionAfterOutage(t *testing.T) {
 	t.Parallel()
+	// A restarted server counts this time before it accepts clients, which takes long on a busy machine.
+	const timeout = 4 * short
 	servers := zktest.Start(t, 1)
-	lasting, ensemble := open(t, servers.URL("/x"), short)
+	lasting, ensemble := open(t, servers.URL("/x"), timeout)
 	lasting.Outlast(true)
 	if _, err := lasting.Conn.Create("/mine", nil, zk.FlagEphemeral, ensemble.ACL()); err != nil {
 		t.Fatal(err)
 	}
-	other, _ := open(t, servers.URL("/x"), short)
+	other, _ := open(t, servers.URL("/x"), timeout)
 	servers.Kill(0)
 	awaitEnd(t, other, zookeeper.ErrExpired)
 	servers.Restart(0)
