@@ -80,7 +80,8 @@ tasks:
     desc: Run all tests except the slow ones
     cmds:
       # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint` runs vet.
-      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m {{.CLI_ARGS}} ./cmd/e2e ./cmd/package ./cmd/chaos {{.ONLY | default "./..."}}
+      # With an empty build cache, cmd/e2e takes over 35 minutes on two cores, because it also builds the previous release.
+      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 60m {{.CLI_ARGS}} ./cmd/e2e ./cmd/package ./cmd/chaos {{.ONLY | default "./..."}}
 
   slow:
     desc: Run the slow tests of an area, or list the areas (root; task slow AREA=hosts -- -v)
