@@ -173,6 +173,8 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.NodeDisconnected:
 		m.lost(ctx, msg.GetPid())
 		m.network.disconnected(msg.GetPid())
+	case *local.HeartbeatDue: // The first one may be due before the registry is recovered.
+		m.heartbeat(ctx)
 	case *local.ServersResolved:
 		m.ports.servers = msg.Servers
 	case *local.UpdateWhitelist:
@@ -290,8 +292,6 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.reconciliationDue(ctx, msg.GetFrameworkId())
 	case *local.PortChangeDue:
 		m.ports.pause = 0
-	case *local.HeartbeatDue:
-		m.heartbeat(ctx)
 	case *local.RegistryPruningDue:
 		m.pruneRegistry(ctx)
 		m.followGrants(ctx)       // The agents of granted stops may have been removed.
