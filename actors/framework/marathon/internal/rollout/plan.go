@@ -111,6 +111,8 @@ func (p *planner[I]) planCounted() {
 			former.wanted -= int(slots.Broken) // The target may need their room. They get it back if the rollout fails.
 		}
 		former.limits = p.app.Strategy.Limits(slots.Version, former.wanted)
+		// A move also keeps the minimum of the target, as far as the former version has room for the replacements.
+		former.limits.Minimum = max(former.limits.Minimum, min(target.limits.Minimum, former.wanted, former.limits.Maximum-1))
 		former.instances, target.instances = partition(target.instances, slots.Configuration)
 		p.fill(former, slots.Configuration)
 		target.ready, target.active = target.ready+min(former.ready, former.wanted), target.active+max(former.active, former.wanted)
