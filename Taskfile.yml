@@ -80,7 +80,7 @@ tasks:
     desc: Run all tests except the slow ones
     cmds:
       # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint` runs vet.
-      # With an empty build cache, cmd/e2e takes over 35 minutes on two cores, because it also builds the previous release.
+      # cmd/e2e alone can take over 35 minutes on two cores.
       - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 60m {{.CLI_ARGS}} ./cmd/e2e ./cmd/package ./cmd/chaos {{.ONLY | default "./..."}}
 
   slow:

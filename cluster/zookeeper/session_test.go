@@ -112,7 +112,7 @@ func TestNegotiatedSessionTimeout(t *testing.T) {
 // expire.
 func TestSessionAfterOutage(t *testing.T) {
 	t.Parallel()
-	// A restarted server counts this time before it accepts clients, which takes long on a busy machine.
+	// The session must outlast a restart of the server, also on a busy machine.
 	const timeout = 4 * short
 	servers := zktest.Start(t, 1)
 	lasting, ensemble := open(t, servers.URL("/x"), timeout)

@@ -83,7 +83,7 @@ var packaged = map[string]string{
 	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"ci":      shopProject + services("marathon", "chronos") + firstInvitation + "\necho \"ann:$(openssl passwd -apr1 sesame)\" | troupe secret set preview/users",
 	"deploy": shopProject + services("marathon") + `sed -i /report:/d compose.yaml
-		until troupe apply compose.yaml; do sleep 0.1; done # The master lists Marathon before Marathon has its response.
+		until troupe apply compose.yaml; do sleep 0.1; done # Marathon has only just started.
 		echo MAIL_PASSWORD=first >> .env; echo second > password.txt`,
 	// The host can't reach any ACME server.
 	"domains": shopProject + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
